@@ -4,7 +4,8 @@ use serde::de::IgnoredAny;
 use serde_json::json;
 
 use crate::decoding::{
-    Decoded, Embedding, FileSchema, Framed, Part, SchemaIndex, SchemaText, Side, Style, Subjects,
+    Decoded, DecodedPart, Embedding, FileSchema, Framed, SchemaIndex, SchemaText, Side, Style,
+    Subjects,
 };
 
 /// Splits `bytes` at the first 0xFF into a schema and a record, and tries them as each type of schema.
@@ -31,7 +32,7 @@ pub(crate) fn decoding(bytes: &[u8]) {
         index.apply(0, key, value);
         for framed in framings.iter().flatten().flatten() {
             let found = index.find(framed, &Subjects::of_topic("t", false));
-            check(Part::with_id(framed, found, "is unknown", style));
+            check(DecodedPart::with_id(framed, found, "is unknown", style));
         }
     }
     let file =
@@ -40,7 +41,7 @@ pub(crate) fn decoding(bytes: &[u8]) {
     for file in
         [FileSchema::descriptor_set(schema, None), FileSchema::avro(&files, None)].iter().flatten()
     {
-        check(Part::with_file(payload, file, Part::Plain, style));
+        check(DecodedPart::with_file(payload, file, DecodedPart::Plain, style));
     }
 }
 
@@ -65,7 +66,7 @@ pub(crate) fn linking(bytes: &[u8]) -> bool {
     let mut is_decoded = false;
     for name in [None, Some("A")] {
         if let Ok(schema) = FileSchema::proto(&files, &import, name) {
-            let value = Part::with_file(payload, &schema, Part::Plain, style);
+            let value = DecodedPart::with_file(payload, &schema, DecodedPart::Plain, style);
             is_decoded |= value.json().is_some();
             check(value);
         }
@@ -83,19 +84,19 @@ pub(crate) fn linking(bytes: &[u8]) -> bool {
     let record = [&[0, 0, 0, 0, 1, 0], payload].concat();
     if let Ok(Some(framed)) = Framed::of(&record, Side::Value, [("", payload)]) {
         let found = index.find(&framed, &Subjects::of_topic("t", false));
-        check(Part::with_id(&framed, found, "is unknown", style));
+        check(DecodedPart::with_id(&framed, found, "is unknown", style));
     }
     is_decoded
 }
 
-fn check(value: Part) {
-    assert!(!matches!(value, Part::Plain), "a record with an id is plain");
+fn check(value: DecodedPart) {
+    assert!(!matches!(value, DecodedPart::Plain), "a record with an id is plain");
     assert!(
         value.json().is_none_or(|json| str::from_utf8(json).is_ok_and(|it| !it.contains('\n')))
     );
     assert!(value.error().is_none_or(|error| error.brief().len() < 500));
     let mut line = br#"{"offset":0"#.to_vec();
-    Decoded { key: Part::Plain, value }.write_field(Embedding::Json, &mut line);
+    Decoded { key: DecodedPart::Plain, value }.write_field(Embedding::Json, &mut line);
     line.push(b'}');
     let parsed = serde_json::from_slice::<IgnoredAny>(&line);
     assert!(parsed.is_ok(), "{}", String::from_utf8_lossy(&line));

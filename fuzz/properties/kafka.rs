@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use crate::log::producers::Content;
+use crate::log::producers::BatchContent;
 use crate::log::{
     BatchCodec, Headers, Offset, Position, RecordRef, StorableRecords, extend_checksum,
 };
@@ -128,7 +128,7 @@ fn check_batch(bytes: &Bytes) {
 
 fn check_stored(compressed: &StorableRecords, records: &[NewRecord]) {
     assert_eq!(NewRecord::all_of(compressed), records);
-    assert_eq!(compressed.content(), Content::of(records.iter().map(NewRecord::borrowed)));
+    assert_eq!(compressed.content(), BatchContent::of(records.iter().map(NewRecord::borrowed)));
     let options = BatchOptions { max_bytes: usize::MAX, ..BatchOptions::default() };
     let mut writer = BatchWriter::new(options, 0);
     crate::log::fuzzing::stored_batch::with_frame(compressed, |stored| writer.push_stored(stored))

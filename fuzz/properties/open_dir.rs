@@ -7,7 +7,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 
 use super::directory::{Directory, Files, directory};
-use crate::log::for_tests::{Plan, dump_index, plan_repair};
+use crate::log::for_tests::{RepairPlan, dump_index, plan_repair};
 use crate::log::fuzzing::frame::checksummed_beginning;
 use crate::log::{
     Append, Consent, CorruptReason, FindingKind, Log, LogConfig, LogError, LogReader, NewRecord,
@@ -67,7 +67,7 @@ pub fn repair_dir(scratch: &Path, bytes: &[u8]) {
     trial.is_as_good(&before, &appended.unwrap_or_else(|error| panic!("append: {error}")));
 }
 
-fn planned(dir: &Path) -> Plan {
+fn planned(dir: &Path) -> RepairPlan {
     plan_repair(dir).unwrap_or_else(|error| panic!("plan: {error}"))
 }
 

@@ -84,7 +84,7 @@ pub(crate) enum BackupError {
     MissedDeletes { log: LogName, offsets: Range<Offset>, backup: PathBuf },
 
     #[error("the backup of {log} {}", lack.describe(offsets))]
-    LacksRecords { log: LogName, offsets: Range<Offset>, lack: Lack, backup: PathBuf },
+    LacksRecords { log: LogName, offsets: Range<Offset>, lack: LossCause, backup: PathBuf },
 
     /// The source reports a lost start, and now begins at `source_start`.
     #[error(
@@ -175,7 +175,7 @@ pub(crate) enum BackupError {
 
 /// Why a copy lacks records that it should have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lack {
+pub(crate) enum LossCause {
     /// The copy was begun or pruned at a later start than the source has now.
     BegunLater,
     /// The copy has lost its first segments, and the source still has records of them.
@@ -190,27 +190,31 @@ pub(crate) enum Lack {
     End,
 }
 
-impl Lack {
+impl LossCause {
     fn describe(self, offsets: &Range<Offset>) -> String {
         let range = offset_range(offsets);
         let end = offsets.end;
         let copied = "New records are still copied";
         match self {
-            Lack::BegunLater => format!(
+            LossCause::BegunLater => format!(
                 "lacks {range}, which the source has. The copy was begun or pruned at a later start, so the source \
                  has probably been restored since. {copied}"
             ),
-            Lack::StartInSource => {
+            LossCause::StartInSource => {
                 format!(
                     "has lost its oldest segments, so it lacks {range}, which the source has. {copied}"
                 )
             }
-            Lack::Start => format!("has lost {range}, which the source no longer has. {copied}"),
-            Lack::MiddleInSource => format!("has lost a segment before offset {end}. {copied}"),
-            Lack::Middle => format!(
+            LossCause::Start => {
+                format!("has lost {range}, which the source no longer has. {copied}")
+            }
+            LossCause::MiddleInSource => {
+                format!("has lost a segment before offset {end}. {copied}")
+            }
+            LossCause::Middle => format!(
                 "has lost a segment before offset {end}, whose records the source no longer has. {copied}"
             ),
-            Lack::End => format!("has lost {range}, and the source doesn't have all of them"),
+            LossCause::End => format!("has lost {range}, and the source doesn't have all of them"),
         }
     }
 }

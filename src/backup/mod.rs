@@ -28,7 +28,7 @@ mod tests;
 
 #[cfg(feature = "program")]
 pub(crate) use self::error::kafka::KafkaCopyError;
-pub(crate) use self::error::{BackupError, Lack, SourceError};
+pub(crate) use self::error::{BackupError, LossCause, SourceError};
 pub(crate) use self::observer::{Observer, Stop};
 pub(crate) use self::outcome::{Copied, Outcome};
 pub(crate) use self::pass::{BackupPass, open_destination};

@@ -23,7 +23,7 @@ use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
 use super::session::{Options, Session, open_backup};
-use super::source::{self, Cut, Listing, Source, SourceBounds};
+use super::source::{self, Cut, Source, SourceBounds, SourceListing};
 use crate::backup::mismatch;
 use crate::error::ErrorClass;
 use crate::locks::Mutex;
@@ -281,7 +281,7 @@ impl<'a> BackupPass<'a> {
         let as_of = self.source.as_of(now_us());
         // The logs are listed after the cut, so that none of its transactions is in a log that the list lacks.
         let cut = &self.source.cut(only)?;
-        let Listing { logs: listed, lost_catalog } = source::listing(self.source, only)?;
+        let SourceListing { logs: listed, lost_catalog } = source::listing(self.source, only)?;
         let (logs, excluded): (Vec<_>, Vec<_>) =
             listed.into_iter().partition(|log| self.options.selects(&log.name));
 

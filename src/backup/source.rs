@@ -11,8 +11,8 @@ use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::backup::notes::AsOf;
 use crate::log::{
-    Baselines, CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogReader,
-    MissingFiles, Offset, StoredFeature,
+    Baselines, CatalogReader, FileLoss, FrameForm, Frames, LogEntry, LogError, LogId, LogName,
+    LogReader, Offset, StoredFeature,
 };
 
 /// A directory or a server. A `LogEntry` stands for the log with its id, never for one that was created in its place.
@@ -66,7 +66,7 @@ pub(crate) trait Source: Sync {
     }
 
     /// The files that a log of a standalone source has lost. A node names none, since its peers have the records.
-    fn missing_files(&self, log: &LogEntry) -> Result<MissingFiles, BackupError>;
+    fn missing_files(&self, log: &LogEntry) -> Result<FileLoss, BackupError>;
 
     /// The saved producer table of a log that has reached `end`. It is empty if there is none.
     fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError>;
@@ -195,23 +195,26 @@ pub(super) fn logs(
 }
 
 /// The logs of a source.
-pub(super) struct Listing {
+pub(super) struct SourceListing {
     pub(super) logs: Vec<LogEntry>,
     /// The failure to report if they come from the memory of a server that has lost its catalog.
     pub(super) lost_catalog: Option<BackupError>,
 }
 
 /// Like [`logs`], but also tells whether the source has lost its catalog.
-pub(super) fn listing(source: &dyn Source, only: Option<&LogName>) -> Result<Listing, BackupError> {
+pub(super) fn listing(
+    source: &dyn Source,
+    only: Option<&LogName>,
+) -> Result<SourceListing, BackupError> {
     source.check_complete()?;
     let listing = match source.list(only) {
         Err(cause) if cause.code() == StableCode::CatalogDamaged => {
             let Some(mut logs) = source.list_from_memory() else { return Err(cause) };
             logs.retain(|log| only.is_none_or(|only| only.covers(&log.name)));
             let cause = Box::new(cause);
-            Listing { logs, lost_catalog: Some(BackupError::LostCatalog { cause }) }
+            SourceListing { logs, lost_catalog: Some(BackupError::LostCatalog { cause }) }
         }
-        logs => Listing { logs: logs?, lost_catalog: None },
+        logs => SourceListing { logs: logs?, lost_catalog: None },
     };
     if listing.logs.is_empty() { Err(BackupError::NothingPermitted) } else { Ok(listing) }
 }

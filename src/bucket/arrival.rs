@@ -14,16 +14,16 @@ const ROOM_WAIT: Duration = Duration::from_millis(50);
 
 /// The end of a download.
 #[derive(Clone, Debug)]
-pub(crate) struct Arrival(Option<watch::Receiver<()>>);
+pub(crate) struct PendingDownload(Option<watch::Receiver<()>>);
 
-impl Arrival {
+impl PendingDownload {
     /// For a download that couldn't begin yet.
-    pub(super) const LATER: Arrival = Arrival(None);
+    pub(super) const LATER: PendingDownload = PendingDownload(None);
 
     /// The arrival, and a guard that the download drops when it has stored its result.
-    pub(super) fn new() -> (Arrival, watch::Sender<()>) {
+    pub(super) fn new() -> (PendingDownload, watch::Sender<()>) {
         let (guard, arrival) = watch::channel(());
-        (Arrival(Some(arrival)), guard)
+        (PendingDownload(Some(arrival)), guard)
     }
 
     pub(crate) async fn wait(self) {

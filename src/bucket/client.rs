@@ -12,7 +12,7 @@ use super::s3::S3;
 use super::store::{BucketStore, Condition, Object, Response};
 use super::url::BucketUrl;
 use crate::log::copies::bucket::{
-    Increment, IncrementEntry, Key, Manifest, PackReader, Root, StoredIncrement, StoredPack,
+    Increment, IncrementEntry, Manifest, ObjectKey, PackReader, Root, StoredIncrement, StoredPack,
     damaged_pack,
 };
 use crate::log::{LogError, LogId, ObjectId, Offset};
@@ -93,7 +93,7 @@ impl Bucket {
     async fn send<T>(
         &self,
         method: Method,
-        key: Option<Key>,
+        key: Option<ObjectKey>,
         request: Response<'_, T>,
     ) -> Result<T, LogError> {
         self.n_requests[method as usize].fetch_add(1, Ordering::Relaxed);
@@ -109,14 +109,18 @@ impl Bucket {
 
     pub(super) async fn find(
         &self,
-        key: Key,
+        key: ObjectKey,
         range: Option<Range<u64>>,
     ) -> Result<Option<Object>, LogError> {
         self.send(Method::Get, Some(key), self.store.get(key.to_string(), range)).await
     }
 
     /// Downloads an object that has to be there, or a range of it.
-    pub(super) async fn get(&self, key: Key, range: Option<Range<u64>>) -> Result<Bytes, LogError> {
+    pub(super) async fn get(
+        &self,
+        key: ObjectKey,
+        range: Option<Range<u64>>,
+    ) -> Result<Bytes, LogError> {
         let object = self.find(key, range.clone()).await?;
         let is_whole = |it: &Object| {
             range.is_none_or(|range| it.bytes.len() as u64 == range.end - range.start)
@@ -126,17 +130,17 @@ impl Bucket {
 
     /// Whether an object exists and has this size. It asks for the last byte and the one after it, since a store may
     /// respond to HEAD for an object that it can't deliver.
-    pub(crate) async fn has_object(&self, key: Key, n_bytes: u64) -> Result<bool, LogError> {
+    pub(crate) async fn has_object(&self, key: ObjectKey, n_bytes: u64) -> Result<bool, LogError> {
         let tail =
             self.find(key, Some(n_bytes.saturating_sub(1)..n_bytes.saturating_add(1))).await?;
         Ok(tail.is_some_and(|tail| tail.bytes.len() == 1))
     }
 
     /// The error for an object that is missing, or has another size than it should.
-    pub(super) fn missing(&self, key: Key) -> LogError {
+    pub(super) fn missing(&self, key: ObjectKey) -> LogError {
         let path = key.path(&self.url);
         match key {
-            Key::Pack { base, .. } => {
+            ObjectKey::Pack { base, .. } => {
                 damaged_pack(&path, base, "the bucket has lost this pack, or a part of it")
             }
             _ => LogError::BucketDamaged { path, reason: "it is missing, or cut short" },
@@ -145,7 +149,7 @@ impl Bucket {
 
     pub(super) async fn put_if(
         &self,
-        key: Key,
+        key: ObjectKey,
         bytes: Bytes,
         mut condition: Condition,
     ) -> Result<bool, LogError> {
@@ -161,7 +165,7 @@ impl Bucket {
     /// doesn't tell, since it fails for a retry whose first attempt has succeeded.
     pub(super) async fn swap(
         &self,
-        key: Key,
+        key: ObjectKey,
         bytes: Bytes,
         condition: Condition,
     ) -> Result<bool, LogError> {
@@ -172,13 +176,13 @@ impl Bucket {
     }
 
     /// Uploads an immutable object under a new name.
-    pub(crate) async fn put(&self, key: Key, bytes: Vec<u8>) -> Result<(), LogError> {
+    pub(crate) async fn put(&self, key: ObjectKey, bytes: Vec<u8>) -> Result<(), LogError> {
         self.put_if(key, bytes.into(), Condition::Always).await.map(drop)
     }
 
     /// `None` if the bucket has no backup.
     pub(crate) async fn root(&self) -> Result<Option<VersionedRoot>, LogError> {
-        let Some(Object { bytes, version }) = self.find(Key::Root, None).await? else {
+        let Some(Object { bytes, version }) = self.find(ObjectKey::Root, None).await? else {
             return Ok(None);
         };
         Ok(Some(VersionedRoot { root: Root::decode(&self.url, &bytes)?, version }))
@@ -198,7 +202,10 @@ impl Bucket {
     /// Fails if a prefix without a root has packs or increments. The sweep of a new backup would delete them.
     pub(crate) async fn check_no_records(&self) -> Result<(), LogError> {
         let listed = self.list().await?;
-        if !listed.iter().any(|(key, _)| matches!(key, Key::Pack { .. } | Key::Increment(_))) {
+        if !listed
+            .iter()
+            .any(|(key, _)| matches!(key, ObjectKey::Pack { .. } | ObjectKey::Increment(_)))
+        {
             return Ok(());
         }
         let reason = format!(
@@ -228,7 +235,7 @@ impl Bucket {
     }
 
     pub(super) async fn swap_root(&self, new: &Root, condition: Condition) -> Result<(), LogError> {
-        if self.swap(Key::Root, new.encode()?.into(), condition).await? {
+        if self.swap(ObjectKey::Root, new.encode()?.into(), condition).await? {
             return Ok(());
         }
         let reason = format!("the root of {} has changed since it was read; try again", self.url);
@@ -236,11 +243,11 @@ impl Bucket {
     }
 
     pub(crate) async fn manifest(&self, id: ObjectId) -> Result<Manifest, LogError> {
-        Manifest::decode(&self.url, id, &self.get(Key::Manifest(id), None).await?)
+        Manifest::decode(&self.url, id, &self.get(ObjectKey::Manifest(id), None).await?)
     }
 
     pub(super) async fn increment(&self, id: ObjectId) -> Result<Increment, LogError> {
-        Increment::decode(&self.url, id, &self.get(Key::Increment(id), None).await?)
+        Increment::decode(&self.url, id, &self.get(ObjectKey::Increment(id), None).await?)
     }
 
     /// Downloads a whole pack.
@@ -250,20 +257,20 @@ impl Bucket {
     }
 
     /// The objects whose names have our form, with their sizes.
-    pub(super) async fn list(&self) -> Result<Vec<(Key, u64)>, LogError> {
+    pub(super) async fn list(&self) -> Result<Vec<(ObjectKey, u64)>, LogError> {
         let listed = self.send(Method::List, None, self.store.list()).await?;
         Ok(listed
             .into_iter()
-            .filter_map(|(name, n_bytes)| Some((Key::parse(&name)?, n_bytes)))
+            .filter_map(|(name, n_bytes)| Some((ObjectKey::parse(&name)?, n_bytes)))
             .collect())
     }
 
-    pub(super) async fn delete(&self, keys: &[Key]) -> Result<(), LogError> {
+    pub(super) async fn delete(&self, keys: &[ObjectKey]) -> Result<(), LogError> {
         for keys in keys.chunks(MAX_DELETED) {
             self.send(
                 Method::Delete,
                 None,
-                self.store.delete(keys.iter().map(Key::to_string).collect()),
+                self.store.delete(keys.iter().map(ObjectKey::to_string).collect()),
             )
             .await?;
         }
@@ -293,14 +300,14 @@ impl Bucket {
     /// Fails unless the store accepts exactly the writes whose conditions hold. It leaves a small object of this
     /// `cycle`, which the sweep deletes.
     pub(crate) async fn check_conditions(&self, cycle: u64) -> Result<(), LogError> {
-        let checked = self.try_conditions(Key::Manifest(ObjectId::new(cycle))).await;
+        let checked = self.try_conditions(ObjectKey::Manifest(ObjectId::new(cycle))).await;
         if matches!(checked, Err(LogError::BucketUnavailable { .. })) {
             self.pace_checks();
         }
         checked
     }
 
-    async fn try_conditions(&self, key: Key) -> Result<(), LogError> {
+    async fn try_conditions(&self, key: ObjectKey) -> Result<(), LogError> {
         let bytes = Bytes::from_static(CHECK_TEXT);
         self.put_if(key, bytes.clone(), Condition::Always).await?;
         self.learn_form_of_etags(key).await?;
@@ -317,7 +324,7 @@ impl Bucket {
     }
 
     /// Replaces an object under a condition that holds, first with the ETag's quotes and then without them.
-    async fn learn_form_of_etags(&self, key: Key) -> Result<(), LogError> {
+    async fn learn_form_of_etags(&self, key: ObjectKey) -> Result<(), LogError> {
         let changed = || LogError::BucketUnavailable {
             reason: format!(
                 "{}/{key} has changed during the check of conditional writes; try again",
@@ -361,7 +368,7 @@ impl Bucket {
         &self,
         stored: StoredIncrement,
     ) -> Result<Vec<IncrementEntry>, LogError> {
-        let key = Key::Increment(stored.id);
+        let key = ObjectKey::Increment(stored.id);
         let mut n_bytes = 0;
         while n_bytes < stored.n_bytes {
             n_bytes = n_bytes.saturating_mul(8).max(HEAD_BYTES).min(stored.n_bytes);
@@ -394,7 +401,7 @@ impl Bucket {
         for run in runs {
             let start = run[0].bytes.start;
             let end = run[run.len() - 1].bytes.end;
-            let bytes = self.get(Key::Increment(stored.id), Some(start..end)).await?;
+            let bytes = self.get(ObjectKey::Increment(stored.id), Some(start..end)).await?;
             for entry in run {
                 let within =
                     (entry.bytes.start - start) as usize..(entry.bytes.end - start) as usize;

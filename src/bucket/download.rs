@@ -8,7 +8,7 @@ use futures_util::{Stream, StreamExt, stream};
 use super::client::{Bucket, VersionedRoot};
 use super::states;
 use crate::log::copies::bucket::{
-    Key, Manifest, PackInfo, PackReader, StoredIncrement, StoredPack,
+    Manifest, ObjectKey, PackInfo, PackReader, StoredIncrement, StoredPack,
 };
 use crate::log::{Catalog, LogError, LogId, Offset};
 
@@ -82,7 +82,7 @@ async fn increment(
         Some(wanted) => bucket.increment_part(stored, &wanted).await?,
         None => bucket.increment(stored.id).await?,
     };
-    let path = Key::Increment(stored.id).path(&bucket.url);
+    let path = ObjectKey::Increment(stored.id).path(&bucket.url);
     let mut packs = Vec::new();
     for (log, info, bytes) in increment.packs {
         let reader = PackReader::open(path.clone(), &info, Arc::new(bytes))?;
@@ -93,7 +93,7 @@ async fn increment(
 
 /// The error if the increments of a manifest lack records that it lists.
 pub(super) fn lacks_records(bucket: &Bucket, manifest: &Manifest) -> LogError {
-    let path = Key::Manifest(manifest.id).path(&bucket.url);
+    let path = ObjectKey::Manifest(manifest.id).path(&bucket.url);
     LogError::BucketDamaged {
         path,
         reason: "its increments lack some of the records that it lists",

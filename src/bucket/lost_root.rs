@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 
 use super::client::{Bucket, CHECK_TEXT};
 use super::store::Condition;
-use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
+use crate::log::copies::bucket::{Committed, Manifest, ObjectKey, Root};
 use crate::log::{BucketState, LogError, ObjectId};
 
 impl Bucket {
     /// Does nothing if the root is sound, or if the bucket lacks the confirmed manifest of `own`.
     pub(crate) async fn rewrite_lost_root(&self, own: &BucketState) -> Result<(), LogError> {
         let Some(id) = own.confirmed else { return Ok(()) };
-        let condition = match self.find(Key::Root, None).await? {
+        let condition = match self.find(ObjectKey::Root, None).await? {
             None => Condition::IfAbsent,
             Some(object) => match Root::decode(&self.url, &object.bytes) {
                 Err(LogError::BucketDamaged { .. }) => Condition::IfVersion(object.version),
@@ -62,7 +62,7 @@ impl Bucket {
     async fn find_state(&self, current: Committed) -> Result<Option<ObjectId>, LogError> {
         let mut by_cycle = BTreeMap::<u64, Vec<ObjectId>>::new();
         for (key, _) in self.list().await? {
-            if let Key::Manifest(id) = key {
+            if let ObjectKey::Manifest(id) = key {
                 by_cycle.entry(id.cycle).or_default().push(id);
             }
         }
@@ -88,7 +88,7 @@ impl Bucket {
 
     /// The time of a manifest's cut. `None` for the probe of `client.rs`, which is only named like a manifest.
     pub(super) async fn cut_time(&self, id: ObjectId) -> Result<Option<u64>, LogError> {
-        let bytes = self.get(Key::Manifest(id), None).await?;
+        let bytes = self.get(ObjectKey::Manifest(id), None).await?;
         if bytes.starts_with(CHECK_TEXT) {
             return Ok(None);
         }
@@ -101,7 +101,7 @@ impl Bucket {
              and take over again; to go on without that state, delete this object first, which loses no record of \
              this server",
             self.url,
-            Key::Manifest(id)
+            ObjectKey::Manifest(id)
         );
         LogError::BucketRejected { reason }
     }
@@ -111,9 +111,9 @@ impl Bucket {
         &self,
         own: &BucketState,
         confirmed: ObjectId,
-    ) -> Result<Option<Key>, LogError> {
+    ) -> Result<Option<ObjectKey>, LogError> {
         for (key, _) in self.list().await? {
-            if let Key::Manifest(id) = key
+            if let ObjectKey::Manifest(id) = key
                 && id.cycle > confirmed.cycle
                 && !own.names(id)
                 && !self.get(key, None).await?.starts_with(CHECK_TEXT)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::arrival::{Arrival, FAILURE_TIME};
+use super::arrival::{FAILURE_TIME, PendingDownload};
 use super::client::Bucket;
 use crate::locks::Mutex;
 use crate::log::copies::bucket::Manifest;
@@ -14,13 +14,13 @@ use crate::log::{LogError, ObjectId};
 #[derive(Debug)]
 pub(crate) struct ManifestCache {
     bucket: Arc<Bucket>,
-    state: Mutex<State>,
+    state: Mutex<ManifestCacheState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct ManifestCacheState {
     loaded: Option<Arc<Manifest>>,
-    loading: Option<Arrival>,
+    loading: Option<PendingDownload>,
     failure: Option<(LogError, Instant)>,
 }
 
@@ -43,7 +43,7 @@ impl ManifestCache {
     }
 
     /// Begins to load a confirmed manifest, unless one is being loaded. Fails if a download has just failed.
-    pub(crate) fn load(self: &Arc<Self>, id: ObjectId) -> Result<Arrival, LogError> {
+    pub(crate) fn load(self: &Arc<Self>, id: ObjectId) -> Result<PendingDownload, LogError> {
         let mut state = self.state.lock();
         if let Some((failure, _)) =
             state.failure.as_ref().filter(|(_, at)| at.elapsed() < FAILURE_TIME)
@@ -53,7 +53,7 @@ impl ManifestCache {
         if let Some(arrival) = &state.loading {
             return Ok(arrival.clone());
         }
-        let (arrival, guard) = Arrival::new();
+        let (arrival, guard) = PendingDownload::new();
         let cache = Arc::clone(self);
         tokio::spawn(async move {
             let loaded =

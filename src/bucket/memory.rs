@@ -33,10 +33,10 @@ type Effect = Box<dyn FnOnce(&mut Objects) + Send>;
 
 /// A bucket in memory. Its clones are the same bucket.
 #[derive(Clone, Default)]
-pub struct MemoryBucket(Arc<Mutex<State>>);
+pub struct MemoryBucket(Arc<Mutex<MemoryStoreState>>);
 
 #[derive(Default)]
-struct State {
+struct MemoryStoreState {
     objects: Objects,
     faults: Option<Faults>,
     late: Vec<(Instant, Effect)>,
@@ -92,7 +92,7 @@ impl MemoryBucket {
             if let Some(Fault::Delay(time) | Fault::Fail(time)) = fault {
                 sleep(time).await;
             }
-            let State { objects, late, .. } = &mut *self.0.lock();
+            let MemoryStoreState { objects, late, .. } = &mut *self.0.lock();
             late.extract_if(.., |(due, _)| *due <= Instant::now())
                 .for_each(|(_, effect)| effect(objects));
             match fault {

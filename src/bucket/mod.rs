@@ -32,12 +32,12 @@ mod takeover;
 mod url;
 pub(crate) mod verify;
 
-pub(crate) use arrival::Arrival;
+pub(crate) use arrival::PendingDownload;
 pub(crate) use client::{Bucket, VersionedRoot};
 pub(crate) use download::state_times;
 pub(crate) use manifest_cache::ManifestCache;
 pub(crate) use piece_cache::PieceCache;
-pub(crate) use piece_file::{Access, PieceFile};
+pub(crate) use piece_file::{PieceFile, ReadPattern};
 pub(crate) use restore::{Restore, Scope};
 pub(crate) use sweep::{find_missing, sweep};
 pub(crate) use takeover::{preview_going_back, preview_takeover};

@@ -16,11 +16,11 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::arrival::{Arrival, FAILURE_TIME};
+use super::arrival::{FAILURE_TIME, PendingDownload};
 use super::client::Bucket;
 use crate::locks::Mutex;
 use crate::log::LogError;
-use crate::log::copies::bucket::{Key, PackInfo};
+use crate::log::copies::bucket::{ObjectKey, PackInfo};
 
 const PIECE_BYTES: u64 = 256 << 10;
 pub(super) const MAX_READ_AHEAD_PIECES: u64 = 32;
@@ -33,7 +33,7 @@ const MIN_WEIGHT: u64 = 16 << 10;
 /// A pack, and how it is divided into pieces.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Layout {
-    pub(super) key: Key,
+    pub(super) key: ObjectKey,
     pub(super) n_bytes: u64,
     /// An upper bound on the size of the table and the head, unless the pack has lost blocks.
     pub(super) table_bytes: u64,
@@ -45,36 +45,36 @@ pub(crate) struct PieceCache {
     pub(super) bucket: Arc<Bucket>,
     max_bytes: u64,
     requests: Semaphore,
-    state: Mutex<State>,
+    state: Mutex<PieceCacheState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct PieceCacheState {
     /// By pack and number.
-    pieces: HashMap<(Key, u64), Piece>,
+    pieces: HashMap<(ObjectKey, u64), Piece>,
     n_bytes: u64,
     n_uses: u64,
     /// The pack that may exceed the limit.
-    oversized: Option<Key>,
+    oversized: Option<ObjectKey>,
 }
 
 #[derive(Debug)]
 struct Piece {
-    content: Content,
+    content: PieceContent,
     weight: u64,
     last_use: u64,
     kept_until: Instant,
 }
 
 #[derive(Debug)]
-enum Content {
-    Loading(Arrival),
+enum PieceContent {
+    Loading(PendingDownload),
     Ready(Bytes),
     Failed(LogError),
 }
 
 impl Layout {
-    pub(super) const fn of(key: Key, info: &PackInfo) -> Layout {
+    pub(super) const fn of(key: ObjectKey, info: &PackInfo) -> Layout {
         // The table has 16 bytes for each block of at least 32 KiB.
         Layout { key, n_bytes: info.n_bytes, table_bytes: info.frame_bytes / 2048 + 512 }
     }
@@ -101,11 +101,11 @@ impl Layout {
 
 impl Piece {
     fn is_kept(&self, now: Instant) -> bool {
-        matches!(self.content, Content::Loading(_)) || now < self.kept_until
+        matches!(self.content, PieceContent::Loading(_)) || now < self.kept_until
     }
 }
 
-impl State {
+impl PieceCacheState {
     /// Removes the least recently used pieces that aren't kept, until the cache has at most `max_bytes`.
     fn shrink_to(&mut self, max_bytes: u64) {
         if self.n_bytes <= max_bytes {
@@ -123,7 +123,7 @@ impl State {
         }
     }
 
-    fn remove(&mut self, key: (Key, u64)) {
+    fn remove(&mut self, key: (ObjectKey, u64)) {
         self.n_bytes -= self.pieces.remove(&key).map_or(0, |piece| piece.weight);
     }
 
@@ -133,7 +133,7 @@ impl State {
     }
 
     /// The first run of these pieces that are neither there nor being loaded.
-    fn first_absent(&self, key: Key, numbers: Range<u64>) -> Range<u64> {
+    fn first_absent(&self, key: ObjectKey, numbers: Range<u64>) -> Range<u64> {
         let is_there = |number: &u64| self.pieces.contains_key(&(key, *number));
         let start = numbers.clone().find(|number| !is_there(number)).unwrap_or(numbers.end);
         start..(start..numbers.end).find(is_there).unwrap_or(numbers.end)
@@ -151,17 +151,22 @@ impl PieceCache {
     }
 
     /// The bytes of a piece, if it is in memory.
-    pub(super) fn get(&self, key: Key, number: u64) -> Option<Bytes> {
+    pub(super) fn get(&self, key: ObjectKey, number: u64) -> Option<Bytes> {
         let state = &mut *self.state.lock();
         let piece = state.pieces.get_mut(&(key, number))?;
-        let Content::Ready(bytes) = &piece.content else { return None };
+        let PieceContent::Ready(bytes) = &piece.content else { return None };
         state.n_uses += 1;
         piece.last_use = state.n_uses;
         Some(bytes.clone())
     }
 
     /// Keeps pieces for another while, or lets them be displaced.
-    pub(super) fn set_kept(&self, key: Key, numbers: impl Iterator<Item = u64>, is_kept: bool) {
+    pub(super) fn set_kept(
+        &self,
+        key: ObjectKey,
+        numbers: impl Iterator<Item = u64>,
+        is_kept: bool,
+    ) {
         let kept_until = Instant::now() + if is_kept { KEEP_TIME } else { Duration::ZERO };
         let mut state = self.state.lock();
         for number in numbers {
@@ -170,7 +175,7 @@ impl PieceCache {
     }
 
     /// Whether this pack may exceed the cache's limit.
-    pub(super) fn is_oversized(&self, key: Key) -> bool {
+    pub(super) fn is_oversized(&self, key: ObjectKey) -> bool {
         self.state.lock().oversized == Some(key)
     }
 
@@ -179,26 +184,26 @@ impl PieceCache {
         self: &Arc<Self>,
         layout: Layout,
         numbers: Range<u64>,
-    ) -> Result<Arrival, LogError> {
+    ) -> Result<PendingDownload, LogError> {
         let mut state = self.state.lock();
         let mut loading = None;
         for key in numbers.clone().map(|number| (layout.key, number)) {
             match state.pieces.get(&key).map(|piece| (&piece.content, piece.kept_until)) {
-                Some((Content::Failed(failure), until)) if Instant::now() < until => {
+                Some((PieceContent::Failed(failure), until)) if Instant::now() < until => {
                     return Err(failure.clone());
                 }
-                Some((Content::Failed(_), _)) => state.remove(key),
-                Some((Content::Loading(arrival), _)) => loading = Some(arrival.clone()),
-                Some((Content::Ready(_), _)) | None => {}
+                Some((PieceContent::Failed(_), _)) => state.remove(key),
+                Some((PieceContent::Loading(arrival), _)) => loading = Some(arrival.clone()),
+                Some((PieceContent::Ready(_), _)) | None => {}
             }
         }
         let absent = state.first_absent(layout.key, numbers);
         if absent.is_empty() {
             // Without a download, the pieces have just arrived. Dropping the new guard says so.
-            return Ok(loading.unwrap_or_else(|| Arrival::new().0));
+            return Ok(loading.unwrap_or_else(|| PendingDownload::new().0));
         }
         if state.kept_bytes() > self.max_bytes && state.oversized != Some(layout.key) {
-            return Ok(Arrival::LATER);
+            return Ok(PendingDownload::LATER);
         }
         let arrival = self.start(&mut state, layout, absent);
         state.oversized = (state.n_bytes > self.max_bytes).then_some(layout.key);
@@ -227,12 +232,17 @@ impl PieceCache {
     }
 
     /// Downloads adjacent pieces with one request.
-    fn start(self: &Arc<Self>, state: &mut State, layout: Layout, numbers: Range<u64>) -> Arrival {
-        let (arrival, guard) = Arrival::new();
+    fn start(
+        self: &Arc<Self>,
+        state: &mut PieceCacheState,
+        layout: Layout,
+        numbers: Range<u64>,
+    ) -> PendingDownload {
+        let (arrival, guard) = PendingDownload::new();
         for number in numbers.clone() {
             let range = layout.range(number);
             let weight = (range.end - range.start).max(MIN_WEIGHT);
-            let content = Content::Loading(arrival.clone());
+            let content = PieceContent::Loading(arrival.clone());
             state.n_bytes += weight;
             let piece =
                 Piece { content, weight, last_use: state.n_uses, kept_until: Instant::now() };
@@ -257,8 +267,8 @@ impl PieceCache {
             let own = (own.start - range.start) as usize..(own.end - range.start) as usize;
             // Each piece gets a copy, so that displacing it frees its memory.
             let (content, time) = match &downloaded {
-                Ok(bytes) => (Content::Ready(Bytes::copy_from_slice(&bytes[own])), KEEP_TIME),
-                Err(failure) => (Content::Failed(failure.clone()), FAILURE_TIME),
+                Ok(bytes) => (PieceContent::Ready(Bytes::copy_from_slice(&bytes[own])), KEEP_TIME),
+                Err(failure) => (PieceContent::Failed(failure.clone()), FAILURE_TIME),
             };
             if let Some(piece) = self.state.lock().pieces.get_mut(&(layout.key, number)) {
                 piece.content = content;

@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::arrival::Arrival;
+use super::arrival::PendingDownload;
 use super::piece_cache::{Layout, MAX_READ_AHEAD_PIECES, PieceCache};
 use crate::locks::Mutex;
 use crate::log::copies::bucket::{PackBytes, PackInfo, PackReader, StoredPack};
@@ -14,7 +14,7 @@ use crate::log::{LogError, LogId};
 
 /// Whether a reader is likely to continue where it has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub(crate) enum ReadPattern {
     Random,
     Sequential,
 }
@@ -60,7 +60,7 @@ impl PieceFile {
 
     /// Ends an attempt that has failed. If that was for missing bytes, this begins to download them, and returns what
     /// to wait for. Otherwise it returns the `error`, or that of the download.
-    pub(crate) fn after_failure(&self, error: LogError) -> Result<Arrival, LogError> {
+    pub(crate) fn after_failure(&self, error: LogError) -> Result<PendingDownload, LogError> {
         let Reads { used, missed, .. } = &*self.reads.lock();
         let key = self.layout.key;
         let missed = missed.clone().ok_or(error)?;
@@ -75,11 +75,11 @@ impl PieceFile {
     }
 
     /// Ends an attempt that has succeeded. Its pieces may be displaced, since the reader may never come back.
-    pub(crate) fn after_success(&self, access: Access) {
+    pub(crate) fn after_success(&self, access: ReadPattern) {
         let Reads { used, end, .. } = &*self.reads.lock();
         let Layout { key, n_bytes, table_bytes } = self.layout;
         self.cache.set_kept(key, used.iter().copied(), false);
-        if access == Access::Sequential && *end + table_bytes < n_bytes {
+        if access == ReadPattern::Sequential && *end + table_bytes < n_bytes {
             let number = self.layout.number_at(end.saturating_sub(1));
             // If the attempt has missed its last piece, the read-ahead has to begin with that.
             let last_used = used.range(..=number).next_back().copied().unwrap_or(number);

@@ -26,7 +26,7 @@ use super::takeover::{Inventory, LostObject};
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::notes::AsOf;
 use crate::log::copies::backup::{self, BackupDir};
-use crate::log::copies::bucket::{BucketCopy, Committed, Key, Manifest, Save};
+use crate::log::copies::bucket::{BucketCopy, Committed, Manifest, ObjectKey, Save};
 use crate::log::fs::FileSystem;
 use crate::log::{
     BucketState, CatalogError, CatalogReader, Cursor, Eviction, Frames, LogChoice, LogEntry,
@@ -303,7 +303,7 @@ impl Restore {
         let mut manifest = Manifest { id, ..self.manifest.clone() };
         manifest.drop_unlisted_logs();
         manifest.logs.values_mut().for_each(|log| log.replacement = None);
-        self.bucket.put(Key::Manifest(id), manifest.encode()?).await?;
+        self.bucket.put(ObjectKey::Manifest(id), manifest.encode()?).await?;
         let current = Committed { id, cut_us: manifest.cut_us, saved_us: 0 };
         let now_us = now_us();
         let root = old.root.without_clock_jump(Duration::ZERO, now_us);

@@ -43,7 +43,7 @@ pub(super) struct S3 {
     /// The values that are removed from errors.
     secrets: Vec<String>,
     /// Set if requests are repeated beyond the crate's own short retries.
-    patience: Option<Patience>,
+    patience: Option<RetryPolicy>,
 }
 
 impl S3 {
@@ -114,7 +114,7 @@ impl S3 {
 
     /// The same client, which waits out an outage of the store.
     pub(super) fn patient(self) -> S3 {
-        S3 { patience: Some(Patience::default()), ..self }
+        S3 { patience: Some(RetryPolicy::default()), ..self }
     }
 
     fn path(&self, name: &str) -> Path {
@@ -130,7 +130,7 @@ impl S3 {
         loop {
             let error = match request().await {
                 Ok(response) => {
-                    self.patience.iter().for_each(Patience::note_success);
+                    self.patience.iter().for_each(RetryPolicy::note_success);
                     return Ok(response);
                 }
                 Err(error) => error,
@@ -365,11 +365,11 @@ const TRANSIENT_CODES: [&str; 8] = [
 
 /// Decides whether a failed request is sent again.
 #[derive(Debug, Default)]
-pub(super) struct Patience {
+pub(super) struct RetryPolicy {
     has_succeeded: AtomicBool,
 }
 
-impl Patience {
+impl RetryPolicy {
     pub(super) fn note_success(&self) {
         self.has_succeeded.store(true, Ordering::Relaxed);
     }
@@ -539,7 +539,7 @@ mod tests {
             let body = format!("<Error><Code>{code}</Code></Error>");
             let text = format!("Server returned non-2xx status code: {status} X: {body}");
             let error = Error::Generic { store: "S3", source: text.into() };
-            Patience::default().pause_after(&error, Instant::now()).is_some()
+            RetryPolicy::default().pause_after(&error, Instant::now()).is_some()
         };
         for status in [408, 429, 499, 500, 503, 509, 520, 521, 522, 523, 524, 530] {
             assert!(is_retried(status, "Any"), "{status}");

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use futures_util::{StreamExt, stream};
 
 use super::client::Bucket;
-use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
+use crate::log::copies::bucket::{Committed, Manifest, ObjectKey, Root};
 use crate::log::{LogError, LogId, LogName, ObjectId};
 use crate::text::time::display_time;
 
@@ -47,7 +47,7 @@ async fn first_of_cut(
 ) -> Result<ObjectId, LogError> {
     let mut older =
         Vec::from_iter(bucket.list().await?.into_iter().filter_map(|(key, _)| match key {
-            Key::Manifest(id) if id.cycle < chosen.id.cycle => Some(id),
+            ObjectKey::Manifest(id) if id.cycle < chosen.id.cycle => Some(id),
             _ => None,
         }));
     older.sort_by_key(|id| Reverse(*id));
@@ -69,7 +69,7 @@ async fn first_of_cut(
                     "the takeover needs {}/{} to tell whether the state of {} is that of one moment, but can't read \
                      it ({error}): make it readable, or go on without that state by choosing another one with --at",
                     bucket.url,
-                    Key::Manifest(id),
+                    ObjectKey::Manifest(id),
                     display_time(chosen.cut_us)
                 );
                 return Err(LogError::BucketRejected { reason });
@@ -144,7 +144,7 @@ fn extent_of(manifest: &Manifest, topic: &LogName) -> Option<(LogId, u128)> {
 /// The error for a backup that has no state yet.
 pub(super) fn unfinished(bucket: &Bucket, manifest: ObjectId) -> LogError {
     LogError::BucketDamaged {
-        path: Key::Manifest(manifest).path(&bucket.url),
+        path: ObjectKey::Manifest(manifest).path(&bucket.url),
         reason: "the first upload of all logs hasn't finished",
     }
 }

@@ -8,7 +8,7 @@ use std::collections::{HashMap, HashSet};
 
 use super::client::Bucket;
 use crate::log::LogError;
-use crate::log::copies::bucket::{Key, Manifest, Root};
+use crate::log::copies::bucket::{Manifest, ObjectKey, Root};
 
 /// Sweeps after `root` was committed with the `current` manifest. Deletes nothing if a manifest can't be read.
 /// Returns the number of deleted objects.
@@ -17,13 +17,13 @@ pub(crate) async fn sweep(
     root: &Root,
     current: &Manifest,
 ) -> Result<usize, LogError> {
-    let mut needed = HashSet::<Key>::from_iter(current.objects().map(|(key, _)| key));
-    needed.extend(root.manifests().map(|manifest| Key::Manifest(manifest.id)));
+    let mut needed = HashSet::<ObjectKey>::from_iter(current.objects().map(|(key, _)| key));
+    needed.extend(root.manifests().map(|manifest| ObjectKey::Manifest(manifest.id)));
     for saved in root.saved_with_oldest_objects() {
         needed.extend(bucket.manifest(saved.id).await?.objects().map(|(key, _)| key));
     }
     let listed = bucket.list().await?;
-    let is_old = |key: &Key| key.cycle().is_some_and(|cycle| cycle <= root.oldest_cycle());
+    let is_old = |key: &ObjectKey| key.cycle().is_some_and(|cycle| cycle <= root.oldest_cycle());
     let unneeded = Vec::from_iter(
         listed.iter().map(|(key, _)| *key).filter(|key| is_old(key) && !needed.contains(key)),
     );
@@ -36,8 +36,8 @@ pub(crate) async fn sweep(
 pub(crate) async fn find_missing(
     bucket: &Bucket,
     manifest: &Manifest,
-) -> Result<Vec<Key>, LogError> {
-    let listed = HashMap::<Key, u64>::from_iter(bucket.list().await?);
+) -> Result<Vec<ObjectKey>, LogError> {
+    let listed = HashMap::<ObjectKey, u64>::from_iter(bucket.list().await?);
     let missing = manifest.objects().filter(|(key, n_bytes)| listed.get(key) != Some(n_bytes));
     Ok(missing.map(|(key, _)| key).collect())
 }

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::client::Bucket;
 use super::{download, states};
-use crate::log::copies::bucket::{Key, Manifest};
+use crate::log::copies::bucket::{Manifest, ObjectKey};
 use crate::log::{LogEntry, LogError, ObjectId};
 use crate::text::time::display_time;
 
@@ -13,7 +13,7 @@ const MAX_NAMED_LOGS: usize = 20;
 
 /// The sizes of a bucket's objects. A listing takes long, so it is made before the root is read for the last time.
 pub(super) struct Inventory {
-    sizes: HashMap<Key, u64>,
+    sizes: HashMap<ObjectKey, u64>,
     /// This cycle was committed before the listing began.
     cycle: u64,
 }
@@ -21,7 +21,7 @@ pub(super) struct Inventory {
 /// An object that is missing, or has another size than it should.
 #[derive(Debug)]
 pub(crate) struct LostObject {
-    pub(super) key: Key,
+    pub(super) key: ObjectKey,
     /// Whether this is a pack that the takeover leaves in the bucket, so that it can finish without it.
     pub(crate) is_evicted: bool,
     /// What is lost, as a sentence for an operator.
@@ -62,7 +62,7 @@ impl Inventory {
         }
 
         for increment in &manifest.increments {
-            let key = Key::Increment(increment.id);
+            let key = ObjectKey::Increment(increment.id);
             if !self.has(bucket, key, increment.n_bytes).await? {
                 let problem =
                     format!("the bucket has lost recent records, in {}/{key}", bucket.url);
@@ -72,7 +72,7 @@ impl Inventory {
         Ok(lost)
     }
 
-    async fn has(&self, bucket: &Bucket, key: Key, n_bytes: u64) -> Result<bool, LogError> {
+    async fn has(&self, bucket: &Bucket, key: ObjectKey, n_bytes: u64) -> Result<bool, LogError> {
         if key.cycle() > Some(self.cycle) && !self.sizes.contains_key(&key) {
             return bucket.has_object(key, n_bytes).await;
         }

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 use futures_util::{StreamExt, stream};
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use self::task::{AppendTask, Command, Permits, QueuedRecord};
+use self::task::{AppendTask, AppenderCommand, Permits, QueuedRecord};
 use super::attempt::AttemptFailure;
 use super::backoff::Backoff;
 use super::connection::Connection;
@@ -272,7 +272,7 @@ fn likeness(new: &NewRecord, record: &Record) -> Likeness {
 /// Dropping it doesn't discard queued records, but only [`Appender::close`] waits for them.
 #[derive(Debug)]
 pub struct Appender {
-    commands: mpsc::Sender<Command>,
+    commands: mpsc::Sender<AppenderCommand>,
     free_records: Arc<Semaphore>,
     free_bytes: Arc<Semaphore>,
     max_in_flight_bytes: u32,
@@ -326,7 +326,7 @@ impl Appender {
                 .map_err(|_| ended())?,
         };
         let (reply, pending) = oneshot::channel();
-        let command = Command::Append(QueuedRecord { record, reply, permits });
+        let command = AppenderCommand::Append(QueuedRecord { record, reply, permits });
         self.commands.send(command).await.map_err(|_| ended())?;
         Ok(PendingOffset(pending))
     }
@@ -337,7 +337,7 @@ impl Appender {
     /// The first failure since the appender was created.
     pub async fn flush(&self) -> Result<(), ClientError> {
         let (reply, flushed) = oneshot::channel();
-        self.commands.send(Command::Flush(reply)).await.map_err(|_| ended())?;
+        self.commands.send(AppenderCommand::Flush(reply)).await.map_err(|_| ended())?;
         flushed.await.unwrap_or_else(|_| Err(ended()))
     }
 

@@ -32,11 +32,11 @@ use crate::wire::{ALLOW_UNCONFIRMED, v1};
 /// client.
 #[derive(Clone, Debug)]
 pub struct Client {
-    pub(super) shared: Arc<Shared>,
+    pub(super) shared: Arc<SharedClient>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Shared {
+pub(super) struct SharedClient {
     pub(super) address: String,
     pub(super) config: ClientConfig,
     pub(super) log: Arc<Binding>,
@@ -64,7 +64,9 @@ impl Client {
     pub(crate) fn lazy(address: &str, config: ClientConfig) -> Result<Client, ClientError> {
         let servers = Arc::new(Servers::new(address, &config)?);
         let address = address.to_owned();
-        Ok(Client { shared: Arc::new(Shared { address, config, log: Arc::default(), servers }) })
+        Ok(Client {
+            shared: Arc::new(SharedClient { address, config, log: Arc::default(), servers }),
+        })
     }
 
     /// Returns a client of another log that shares this connection. The name of a topic means its partition 0.
@@ -74,7 +76,7 @@ impl Client {
     #[must_use]
     pub fn log(&self, name: &LogName) -> Client {
         let log = Arc::new(Binding::new(name.clone()));
-        Client { shared: Arc::new(Shared { log, ..Shared::clone(&self.shared) }) }
+        Client { shared: Arc::new(SharedClient { log, ..SharedClient::clone(&self.shared) }) }
     }
 
     /// Like [`Client::log`], for the log with this id.
@@ -91,14 +93,14 @@ impl Client {
 
     /// Returns a client that shares this connection, with another retry policy.
     pub(crate) fn with_retry(&self, retry: RetryConfig) -> Client {
-        let mut shared = Shared::clone(&self.shared);
+        let mut shared = SharedClient::clone(&self.shared);
         shared.config.retry = retry;
         Client { shared: Arc::new(shared) }
     }
 
     /// Returns a client that shares this connection, and waits this long for a response.
     pub(super) fn with_call_timeout(&self, timeout: Duration) -> Client {
-        let mut shared = Shared::clone(&self.shared);
+        let mut shared = SharedClient::clone(&self.shared);
         shared.config.call_timeout = timeout;
         Client { shared: Arc::new(shared) }
     }
@@ -106,7 +108,8 @@ impl Client {
     /// Returns a client of this log for each known node of the cluster. They don't retry.
     pub(super) fn each_node(&self) -> impl Iterator<Item = Client> {
         self.shared.servers.each_node().into_iter().map(|servers| {
-            let mut shared = Shared { servers: Arc::new(servers), ..Shared::clone(&self.shared) };
+            let mut shared =
+                SharedClient { servers: Arc::new(servers), ..SharedClient::clone(&self.shared) };
             shared.config.retry.total = Duration::ZERO;
             Client { shared: Arc::new(shared) }
         })
@@ -349,11 +352,11 @@ pub(super) struct Binding {
     pub(super) name: LogName,
     /// The id that the name had when it was first looked up.
     pub(super) id: OnceLock<LogId>,
-    state: Mutex<State>,
+    state: Mutex<BindingState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct BindingState {
     is_looked_up: bool,
     /// An append offset that the log has had.
     next: Offset,

@@ -43,7 +43,7 @@ pub(super) type Connected = (Connection, Option<GetServersResponse>);
 
 /// A server that may be connected to.
 #[derive(Clone, Debug)]
-pub(super) struct Candidate {
+pub(super) struct DialCandidate {
     pub(super) uri: Uri,
     /// Whether the user listed it; otherwise it was discovered.
     pub(super) is_listed: bool,
@@ -72,7 +72,7 @@ impl Dialer {
     /// Connects to one of the servers, preferring earlier ones. The error says how each has failed.
     pub(super) async fn connect(
         &self,
-        candidates: &[Candidate],
+        candidates: &[DialCandidate],
         id: u64,
     ) -> Result<Connected, String> {
         let is_sole = candidates.len() == 1;
@@ -83,7 +83,7 @@ impl Dialer {
     /// Connects to the first address of a server that responds.
     pub(super) async fn connect_to(
         &self,
-        server: &Candidate,
+        server: &DialCandidate,
         is_sole: bool,
         id: u64,
     ) -> Result<Connected, String> {
@@ -96,7 +96,7 @@ impl Dialer {
     async fn connect_at(
         &self,
         address: SocketAddr,
-        server: &Candidate,
+        server: &DialCandidate,
         is_sole: bool,
         id: u64,
     ) -> Result<Connected, String> {
@@ -182,7 +182,7 @@ impl Dialer {
     }
 }
 
-impl Candidate {
+impl DialCandidate {
     /// An advertised address may lead elsewhere from here, such as to another cluster on this machine. The user may
     /// also have listed a node of another cluster by mistake, which would get the records after a failover.
     fn check_cluster(&self, response: &GetServersResponse) -> Result<(), String> {

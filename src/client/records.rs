@@ -16,8 +16,8 @@ use crate::error::StableCode;
 use crate::log::copies::backup::kept_ids::{KeptId, KeptIds};
 use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::{
-    Baselines, CursorStatus, FrameBuffer, FrameForm, Frames, LogEntry, LogId, LogName, LogSettings,
-    LogSummary, MissingFiles, Numbers, TransactionChange, TransactionOutcome,
+    Baselines, CursorStatus, FileLoss, FrameBuffer, FrameForm, Frames, LogEntry, LogId, LogName,
+    LogSettings, LogSummary, Numbers, TransactionChange, TransactionOutcome,
 };
 use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, Header, Missing, Offset, Record};
@@ -574,7 +574,7 @@ impl Client {
     }
 
     /// The files that the client's log has lost. A node names none.
-    pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ClientError> {
+    pub(crate) async fn missing_files(&self) -> Result<FileLoss, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
             let request = v1::ReadFramesRequest {
@@ -588,7 +588,7 @@ impl Client {
         let response = self.call_with_retries(call).await?;
         let offsets =
             response.missing_offsets.chunks_exact(2).map(|it| Offset(it[0])..Offset(it[1]));
-        Ok(MissingFiles { offsets: offsets.collect(), explains_damage: response.lacks_only_files })
+        Ok(FileLoss { offsets: offsets.collect(), explains_damage: response.lacks_only_files })
     }
 
     /// The outcomes of the client's log, which is `log` of a catalog, and has reported `end` since.

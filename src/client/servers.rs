@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 
 use super::attempt::AttemptFailure;
 use super::connection::{Connection, LogCalls};
-use super::dialer::{Candidate, Connected, Dialer, cluster_of};
+use super::dialer::{Connected, DialCandidate, Dialer, cluster_of};
 use super::{ClientConfig, ClientError, authority};
 use crate::locks::Mutex;
 use crate::net::ATTEMPT_DELAY;
@@ -129,7 +129,7 @@ impl Servers {
     /// nothing shows that two addresses have the same log.
     pub(super) fn each_node(&self) -> Vec<Servers> {
         let nodes = self.candidates(None).into_iter().filter(|node| node.cluster != 0);
-        let servers = |Candidate { uri, cluster, .. }| Servers {
+        let servers = |DialCandidate { uri, cluster, .. }| Servers {
             listed: vec![uri],
             dialer: self.dialer.clone(),
             discovered: Mutex::new(Discovered { cluster, ..Discovered::default() }),
@@ -139,13 +139,13 @@ impl Servers {
     }
 
     /// All servers, in the order in which they are tried.
-    fn candidates(&self, previous: Option<&PreviousServer>) -> Vec<Candidate> {
+    fn candidates(&self, previous: Option<&PreviousServer>) -> Vec<DialCandidate> {
         let discovered = self.discovered.lock();
         let cluster = discovered.cluster;
-        let candidate = |is_listed| move |uri| Candidate { uri, is_listed, cluster };
+        let candidate = |is_listed| move |uri| DialCandidate { uri, is_listed, cluster };
         let listed = rotated(&self.listed, previous).map(candidate(true));
         let others = rotated(&discovered.servers, previous).map(candidate(false));
-        let mut all: Vec<Candidate> = listed.chain(others).collect();
+        let mut all: Vec<DialCandidate> = listed.chain(others).collect();
         if let Some(previous) = previous.filter(|previous| previous.is_rejecting) {
             // A stable sort keeps the order of the others.
             all.sort_by_key(|candidate| candidate.uri == previous.uri);
@@ -200,7 +200,7 @@ pub(crate) async fn connect_directly(
     address: &str,
     config: ClientConfig,
 ) -> Result<LogCalls, ClientError> {
-    let server = Candidate { uri: uri(address, &config)?, is_listed: true, cluster: 0 };
+    let server = DialCandidate { uri: uri(address, &config)?, is_listed: true, cluster: 0 };
     match Dialer::new(config).connect_to(&server, false, 0).await {
         Ok((connection, _)) => Ok(connection.calls),
         Err(reason) => Err(ClientError::Unavailable { address: address.to_owned(), reason }),
@@ -252,7 +252,7 @@ async fn compare(dialer: Dialer, mut first: Option<(Uri, u64)>, others: Vec<Uri>
 }
 
 async fn probe(dialer: &Dialer, uri: Uri) -> Option<(Uri, u64)> {
-    let server = Candidate { uri, is_listed: true, cluster: 0 };
+    let server = DialCandidate { uri, is_listed: true, cluster: 0 };
     let (_, response) = dialer.connect_to(&server, false, 0).await.ok()?;
     Some((server.uri, cluster_of(&response?)?))
 }

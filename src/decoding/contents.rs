@@ -28,7 +28,7 @@ type Versions = RedBlackTreeMapSync<i32, Arc<Registered>>;
 
 /// What the key of a record stands for. A setting without a subject is the global one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Key {
+pub(crate) enum RegistryKey {
     Version(String, i32),
     Config(Option<String>),
     Mode(Option<String>),
@@ -42,9 +42,9 @@ pub(crate) struct Contents {
     by_subject: RedBlackTreeMapSync<String, Versions>,
     by_offset: RedBlackTreeMapSync<u64, Arc<Registered>>,
     /// The JSON of each CONFIG and MODE record.
-    settings: RedBlackTreeMapSync<Key, Vec<u8>>,
+    settings: RedBlackTreeMapSync<RegistryKey, Vec<u8>>,
     /// The bytes of each key that still has a value in the topic. Registries order the fields of a key differently.
-    spellings: RedBlackTreeSetSync<(Key, Vec<u8>)>,
+    spellings: RedBlackTreeSetSync<(RegistryKey, Vec<u8>)>,
     n_bytes: usize,
     /// Whether a record was left out for lack of memory.
     pub(crate) has_overflowed: bool,
@@ -83,9 +83,9 @@ impl Contents {
         // The metadata become a tree of values. No registry writes so many that the check fails.
         let is_void = seq.is_some_and(|seq| seq != offset) || check_json_memory(value).is_err();
         let key = match (&*keytype, subject, version) {
-            ("SCHEMA", Some(subject), Some(version)) => Key::Version(subject, version),
-            ("CONFIG", subject, _) => Key::Config(subject),
-            ("MODE", subject, _) => Key::Mode(subject),
+            ("SCHEMA", Some(subject), Some(version)) => RegistryKey::Version(subject, version),
+            ("CONFIG", subject, _) => RegistryKey::Config(subject),
+            ("MODE", subject, _) => RegistryKey::Mode(subject),
             ("DELETE_SUBJECT", Some(subject), _) if !is_void => {
                 return self.mark_deleted(&subject, value);
             }
@@ -97,8 +97,10 @@ impl Contents {
         self.note_spelling((key.clone(), spelling.to_vec()), is_marker);
         match key {
             _ if is_void && !is_marker => self.n_ignored += u64::from(keytype == "SCHEMA"),
-            Key::Version(subject, version) if is_marker => self.remove(&subject, version),
-            Key::Version(subject, version) => self.put_version(offset, subject, version, value),
+            RegistryKey::Version(subject, version) if is_marker => self.remove(&subject, version),
+            RegistryKey::Version(subject, version) => {
+                self.put_version(offset, subject, version, value)
+            }
             key => self.put_setting(key, value),
         }
     }
@@ -118,7 +120,7 @@ impl Contents {
         self.n_bytes + 2 * MAX_SCHEMA_BYTES < MAX_CONTENTS_BYTES
     }
 
-    fn note_spelling(&mut self, entry: (Key, Vec<u8>), is_marker: bool) {
+    fn note_spelling(&mut self, entry: (RegistryKey, Vec<u8>), is_marker: bool) {
         let n_bytes = size_of_val(&entry) + 2 * entry.1.len();
         if self.spellings.remove_mut(&entry) {
             self.n_bytes -= n_bytes;
@@ -128,7 +130,7 @@ impl Contents {
         }
     }
 
-    fn put_setting(&mut self, key: Key, value: &[u8]) {
+    fn put_setting(&mut self, key: RegistryKey, value: &[u8]) {
         self.n_bytes -= self.settings.get(&key).map_or(0, |old| ENTRY_BYTES + old.len());
         self.settings.remove_mut(&key);
         if !value.is_empty() && self.reserve(ENTRY_BYTES + value.len()) {
@@ -290,12 +292,12 @@ impl Contents {
         self.by_offset.range(offset..).map(|(_, it)| it.as_ref())
     }
 
-    pub(crate) fn setting(&self, key: &Key) -> Option<Map<String, Value>> {
+    pub(crate) fn setting(&self, key: &RegistryKey) -> Option<Map<String, Value>> {
         serde_json::from_slice(self.settings.get(key)?).ok()
     }
 
     /// The bytes of each key in the topic that stands for `key`.
-    pub(crate) fn spellings(&self, key: &Key) -> Vec<Vec<u8>> {
+    pub(crate) fn spellings(&self, key: &RegistryKey) -> Vec<Vec<u8>> {
         let later = self.spellings.range((key.clone(), Vec::new())..);
         later.take_while(|(other, _)| other == key).map(|(_, bytes)| bytes.clone()).collect()
     }

@@ -40,7 +40,7 @@ enum Language {
 
 impl FileSchema {
     pub(crate) fn avro(texts: &[SchemaText], name: Option<&str>) -> Result<FileSchema> {
-        let files = Files::parse(texts, name, |file| {
+        let files = ParsedFiles::parse(texts, name, |file| {
             let document = Document::parse_comparable(&file.text);
             document.map_err(|error| invalid(format!("{}: {error}", file.path)))
         })?;
@@ -60,7 +60,7 @@ impl FileSchema {
         import: Import<'_>,
         name: Option<&str>,
     ) -> Result<FileSchema> {
-        let files = Files::parse(texts, name, |file| {
+        let files = ParsedFiles::parse(texts, name, |file| {
             ProtoFile::parse(&file.path, &file.text).map_err(|error| {
                 // Only the errors of the parser name their file.
                 let is_named = error.to_string().starts_with(&file.path);
@@ -130,21 +130,21 @@ impl FileSchema {
 }
 
 /// The files that could be parsed.
-struct Files<'a, T> {
+struct ParsedFiles<'a, T> {
     texts: Vec<&'a SchemaText>,
     parsed: Vec<Arc<T>>,
     /// The first error in a folder's other files. They may have nothing to do with the values.
     skipped: Option<DecodeError>,
 }
 
-impl<'a, T> Files<'a, T> {
+impl<'a, T> ParsedFiles<'a, T> {
     fn parse(
         texts: &'a [SchemaText],
         name: Option<&str>,
         parse: impl Fn(&SchemaText) -> Result<T>,
     ) -> Result<Self> {
         let any_may_be_root = name.is_none() && !texts.iter().any(|text| text.is_named);
-        let mut files = Files { texts: Vec::new(), parsed: Vec::new(), skipped: None };
+        let mut files = ParsedFiles { texts: Vec::new(), parsed: Vec::new(), skipped: None };
         for text in texts {
             match parse(text) {
                 Ok(parsed) => {
@@ -205,7 +205,7 @@ impl<'a, T> Files<'a, T> {
     }
 }
 
-impl Files<'_, Document> {
+impl ParsedFiles<'_, Document> {
     /// The file of the values' type, and the full name of that type unless it is the whole file.
     fn avro_root(&self, name: Option<&str>) -> Result<(usize, Option<&str>)> {
         let names_in =
@@ -238,7 +238,7 @@ impl Files<'_, Document> {
     }
 }
 
-impl Files<'_, ProtoFile> {
+impl ParsedFiles<'_, ProtoFile> {
     /// The file that has or imports the values' message.
     fn proto_root(&self, name: Option<&str>) -> Result<usize> {
         if let Some(name) = name {

@@ -7,7 +7,7 @@ use super::contents::{Contents, MAX_CONTENTS_BYTES, SubjectsOfId};
 use super::definition::{Definition, split_context};
 use super::error::{DecodeError, invalid};
 use super::framing::Framed;
-use super::record::Found;
+use super::record::FoundSchema;
 use super::references::Gathered;
 use super::registered::Registered;
 use super::schema_id::SchemaId;
@@ -59,7 +59,7 @@ impl SchemaIndex {
     }
 
     /// The schema that a key or a value names; `None` if it is unknown, or if none of `subjects` has it.
-    pub(crate) fn find(&mut self, framed: &Framed<'_>, subjects: &Subjects) -> Option<Found> {
+    pub(crate) fn find(&mut self, framed: &Framed<'_>, subjects: &Subjects) -> Option<FoundSchema> {
         if matches!(framed.id, SchemaId::Guid(_)) {
             self.contents.add_guids();
         }
@@ -69,19 +69,22 @@ impl SchemaIndex {
             let cause = || format!("all schemas together exceed {} MiB", MAX_CONTENTS_BYTES >> 20);
             let relation = Relation::Foreign;
             return is_full
-                .then(|| Found { schema: Err(DecodeError::OverLimit(cause())), relation });
+                .then(|| FoundSchema { schema: Err(DecodeError::OverLimit(cause())), relation });
         };
         let relation = subjects.relation(&registered.subject, framed.side);
         if known.is_some_and(|known| differs_between_contexts(known, registered)) {
             let cause =
                 "several contexts have this id for the topic's subject, with different schemas";
-            return Some(Found { schema: Err(invalid(cause)), relation });
+            return Some(FoundSchema { schema: Err(invalid(cause)), relation });
         }
         let schema = self.compiled.get(&registered.definition, || {
             let Registered { subject, definition, .. } = &**registered;
             Ok(Gathered::of(&self.contents, subject, definition, Definition::references)?.texts)
         });
-        Some(Found { schema: schema.map(|schema| (Arc::clone(registered), schema)), relation })
+        Some(FoundSchema {
+            schema: schema.map(|schema| (Arc::clone(registered), schema)),
+            relation,
+        })
     }
 }
 

@@ -34,7 +34,7 @@ mod tests;
 mod tokens;
 
 pub(crate) use cache::check_avro_compiles;
-pub(crate) use contents::{Contents, Key, MAX_CONTENTS_BYTES};
+pub(crate) use contents::{Contents, MAX_CONTENTS_BYTES, RegistryKey};
 pub(crate) use definition::{Definition, parse_untrusted, split_context};
 pub(crate) use error::DecodeError;
 pub(crate) use files::{FileSchema, SchemaText};
@@ -43,7 +43,7 @@ pub(crate) use guid::plain_guid;
 pub(crate) use index::{DEFAULT_TOPIC, SchemaIndex};
 pub(crate) use limits::{Lookups, MAX_REFERENCES, MAX_SCHEMA_BYTES, check_json_memory, check_name};
 pub(crate) use reading::{Caveat, Style};
-pub(crate) use record::{Decoded, Embedding, Found, Part};
+pub(crate) use record::{Decoded, DecodedPart, Embedding, FoundSchema};
 pub(crate) use references::Gathered;
 pub(crate) use registered::{Fingerprint, Registered};
 pub(crate) use schema_id::SchemaId;

@@ -16,14 +16,14 @@ use super::side::Side;
 use super::subjects::Relation;
 
 /// The schema of an id.
-pub(crate) struct Found {
+pub(crate) struct FoundSchema {
     /// The compiled schema, or why it can't be used.
     pub(super) schema: Result<(Arc<Registered>, Arc<Schema>)>,
     /// How closely its subject belongs to the key or the value.
     pub(crate) relation: Relation,
 }
 
-impl Found {
+impl FoundSchema {
     /// Whether the records of this schema are Avro or Protobuf. Those of a JSON Schema are text.
     pub(crate) fn is_binary(&self) -> bool {
         !matches!(&self.schema, Ok((registered, _)) if registered.definition.schema_type() == "JSON")
@@ -32,7 +32,7 @@ impl Found {
 
 /// What has become of a key or a value.
 #[derive(Debug, Default)]
-pub(crate) enum Part {
+pub(crate) enum DecodedPart {
     /// The key or value is null, or names no schema.
     #[default]
     Plain,
@@ -41,28 +41,28 @@ pub(crate) enum Part {
     Failed(DecodeError),
 }
 
-impl Part {
+impl DecodedPart {
     /// Decodes with the schema that was found for the id. `if_unknown` continues the sentence "schema 7 ...".
     pub(crate) fn with_id(
         framed: &Framed<'_>,
-        found: Option<Found>,
+        found: Option<FoundSchema>,
         if_unknown: &str,
         style: Style,
-    ) -> Part {
+    ) -> DecodedPart {
         let id = framed.id;
-        Part::Failed(match found {
+        DecodedPart::Failed(match found {
             None if framed.may_be_number => DecodeError::MayBeNumber(framed.side),
             None => DecodeError::UnknownSchema { id, reason: if_unknown.into() },
-            Some(Found { schema: Err(cause), .. }) => {
+            Some(FoundSchema { schema: Err(cause), .. }) => {
                 DecodeError::UnusableSchema { id, cause: cause.into() }
             }
-            Some(Found { schema: Ok((registered, schema)), relation }) => {
+            Some(FoundSchema { schema: Ok((registered, schema)), relation }) => {
                 match schema.decode(framed, style) {
                     Ok(mut reading) => {
                         if framed.may_be_number && relation != Relation::Own {
                             reading.caveats.push(Caveat::MayBeNumber(framed.side));
                         }
-                        return Part::Json(reading, Some(registered));
+                        return DecodedPart::Json(reading, Some(registered));
                     }
                     Err(cause) => DecodeError::WithSchema { id, cause: cause.into() },
                 }
@@ -71,29 +71,40 @@ impl Part {
     }
 
     /// Decodes with the schema of a file, whatever the id is.
-    pub(crate) fn despite_id(framed: &Framed<'_>, schema: &FileSchema, style: Style) -> Part {
+    pub(crate) fn despite_id(
+        framed: &Framed<'_>,
+        schema: &FileSchema,
+        style: Style,
+    ) -> DecodedPart {
         match schema.decode_framed(framed, style) {
-            Ok(reading) => Part::Json(reading, None),
-            Err(cause) => Part::Failed(DecodeError::WithFile(cause.into())),
+            Ok(reading) => DecodedPart::Json(reading, None),
+            Err(cause) => DecodedPart::Failed(DecodeError::WithFile(cause.into())),
         }
     }
 
     /// Decodes all bytes with the schema of a file. Plain Avro can begin like an id by chance, so `by_id` is what has
     /// become of the same bytes that way, and the outcome is the one that fits.
-    pub(crate) fn with_file(bytes: &[u8], schema: &FileSchema, by_id: Part, style: Style) -> Part {
+    pub(crate) fn with_file(
+        bytes: &[u8],
+        schema: &FileSchema,
+        by_id: DecodedPart,
+        style: Style,
+    ) -> DecodedPart {
         match (schema.decode(bytes, style), by_id) {
-            (Ok(_), Part::Json(..)) => Part::Failed(DecodeError::Ambiguous(
+            (Ok(_), DecodedPart::Json(..)) => DecodedPart::Failed(DecodeError::Ambiguous(
                 "the schema's file and the id at its start".to_owned(),
             )),
-            (Ok(reading), _) => Part::Json(reading, None),
-            (Err(cause), Part::Plain) => Part::Failed(DecodeError::WithFile(cause.into())),
+            (Ok(reading), _) => DecodedPart::Json(reading, None),
+            (Err(cause), DecodedPart::Plain) => {
+                DecodedPart::Failed(DecodeError::WithFile(cause.into()))
+            }
             (Err(_), by_id) => by_id,
         }
     }
 
     pub(crate) fn json(&self) -> Option<&[u8]> {
         match self {
-            Part::Json(reading, _) => Some(&reading.json),
+            DecodedPart::Json(reading, _) => Some(&reading.json),
             _ => None,
         }
     }
@@ -101,7 +112,7 @@ impl Part {
     /// The second form that a search has to try, if the JSON leaves out Protobuf's defaults.
     pub(crate) fn json_with_defaults(&self) -> Option<&[u8]> {
         match self {
-            Part::Json(reading, _) => reading.with_defaults.as_deref(),
+            DecodedPart::Json(reading, _) => reading.with_defaults.as_deref(),
             _ => None,
         }
     }
@@ -109,15 +120,15 @@ impl Part {
     /// Why all of it, or one of its fields, stays bytes.
     pub(crate) const fn error(&self) -> Option<&DecodeError> {
         match self {
-            Part::Plain => None,
-            Part::Json(reading, _) => reading.warning.as_ref(),
-            Part::Failed(error) => Some(error),
+            DecodedPart::Plain => None,
+            DecodedPart::Json(reading, _) => reading.warning.as_ref(),
+            DecodedPart::Failed(error) => Some(error),
         }
     }
 
     pub(crate) fn caveats(&self) -> &[Caveat] {
         match self {
-            Part::Json(reading, _) => &reading.caveats,
+            DecodedPart::Json(reading, _) => &reading.caveats,
             _ => &[],
         }
     }
@@ -125,9 +136,9 @@ impl Part {
     /// Writes the fields for one side, each followed by a comma. Writing to a `Vec` never fails.
     fn write_fields(&self, side: Side, embedding: Embedding, out: &mut Vec<u8>) {
         let (reading, schema) = match self {
-            Part::Plain => return,
-            Part::Json(reading, schema) => (reading, schema),
-            Part::Failed(error) => return write_field(side, "_error", error.brief(), out),
+            DecodedPart::Plain => return,
+            DecodedPart::Json(reading, schema) => (reading, schema),
+            DecodedPart::Failed(error) => return write_field(side, "_error", error.brief(), out),
         };
 
         match embedding {
@@ -178,8 +189,8 @@ pub(crate) enum Embedding {
 
 #[derive(Debug, Default)]
 pub(crate) struct Decoded {
-    pub(crate) key: Part,
-    pub(crate) value: Part,
+    pub(crate) key: DecodedPart,
+    pub(crate) value: DecodedPart,
 }
 
 impl Decoded {
@@ -195,7 +206,7 @@ impl Decoded {
 
     /// Writes a comma and the field `decoded` of a record's JSON, unless both parts are plain.
     pub(crate) fn write_field(&self, embedding: Embedding, out: &mut Vec<u8>) {
-        if matches!(self, Decoded { key: Part::Plain, value: Part::Plain }) {
+        if matches!(self, Decoded { key: DecodedPart::Plain, value: DecodedPart::Plain }) {
             return;
         }
         out.extend_from_slice(b",\"decoded\":{");

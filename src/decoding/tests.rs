@@ -19,12 +19,21 @@ fn decode(index: &mut SchemaIndex, id: u32, payload: &[u8]) -> Result<String, St
     outcome(part(index, Framed::of(&bytes, Side::Value, []), Style::default()))
 }
 
-fn part(index: &mut SchemaIndex, framed: error::Result<Option<Framed<'_>>>, style: Style) -> Part {
+fn part(
+    index: &mut SchemaIndex,
+    framed: error::Result<Option<Framed<'_>>>,
+    style: Style,
+) -> DecodedPart {
     let framed = framed.unwrap().unwrap();
-    Part::with_id(&framed, index.find(&framed, &Subjects::of_topic("t", true)), "is unknown", style)
+    DecodedPart::with_id(
+        &framed,
+        index.find(&framed, &Subjects::of_topic("t", true)),
+        "is unknown",
+        style,
+    )
 }
 
-fn outcome(part: Part) -> Result<String, String> {
+fn outcome(part: DecodedPart) -> Result<String, String> {
     let json = part.json().ok_or_else(|| part.error().unwrap().brief())?;
     Ok(str::from_utf8(json).unwrap().to_owned())
 }

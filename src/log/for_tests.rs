@@ -16,7 +16,7 @@ pub use super::catalog::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub use super::checking::dump::DumpedBlock;
 pub use super::checking::dump::EntryState;
 pub use super::checking::repair::repair_on;
-pub use super::checking::repair_plan::Plan;
+pub use super::checking::repair_plan::RepairPlan;
 pub use super::checking::verify::verify_on;
 pub use super::node::wal as member;
 pub use super::system::fs;
@@ -57,7 +57,7 @@ pub fn dump_blocks(
 }
 
 /// Plans a repair, and changes nothing.
-pub fn plan_repair(dir: &Path) -> Result<Plan, LogError> {
+pub fn plan_repair(dir: &Path) -> Result<RepairPlan, LogError> {
     Ok(plan_in(LogDir::open(Arc::new(OsFileSystem), dir)?, None)?.0)
 }
 

@@ -36,7 +36,7 @@ use crate::log::system::fs::StorageFile;
 use crate::log::types::Position;
 
 pub(crate) use entry::ENTRY_BYTES;
-pub(super) use entry::{Entry, EntryBytes, count_entries, read_entry};
+pub(super) use entry::{EntryBytes, IndexEntry, count_entries, read_entry};
 pub(super) use mapped::{MappedIndex, says_synced};
 pub(super) use sparse::SparseIndex;
 pub(super) use stream::{EntryReader, EntryWriter};
@@ -71,7 +71,7 @@ impl Index {
 
     /// The position in an entry, if the entry belongs to record `relative`.
     #[inline(always)]
-    fn checked(&self, relative: u64, entry: Entry) -> Option<Position> {
+    fn checked(&self, relative: u64, entry: IndexEntry) -> Option<Position> {
         if u64::from(entry.relative.0) == relative {
             Some(entry.position)
         } else {

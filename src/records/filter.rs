@@ -8,7 +8,7 @@ use regex::bytes::{Regex, RegexBuilder};
 use super::json_key::JsonKey;
 use super::time_span::TimeSpan;
 use super::{json_escapes, literals};
-use crate::log::{Header, Part, RecordRef, Reserved, Selector};
+use crate::log::{Header, RecordPart, RecordRef, Reserved, Selector};
 
 /// The longest pattern, and the most memory for its compiled form. The time of a match is linear in both that and the
 /// record. Each `\w` takes about 50 KiB, since it covers all of Unicode, so `\w{128}` for a SHA-512 needs most of it.
@@ -250,10 +250,10 @@ impl Selector for RecordFilter {
         (!self.looks_at_content()).then(|| since_us.unwrap_or(0)..until_us.unwrap_or(u64::MAX))
     }
 
-    fn literal_part(&self) -> Option<Part> {
+    fn literal_part(&self) -> Option<RecordPart> {
         match &self.grep {
-            Some(Pattern { literals: Some(_), .. }) => Some(Part::Value),
-            _ => self.required_bytes().map(|_| Part::KeyOrHeader),
+            Some(Pattern { literals: Some(_), .. }) => Some(RecordPart::Value),
+            _ => self.required_bytes().map(|_| RecordPart::KeyOrHeader),
         }
     }
 
@@ -349,7 +349,7 @@ mod tests {
         ];
         for (pattern, text) in cases {
             let filter = RecordFilter::default().grep(pattern).expect(pattern);
-            assert_eq!(filter.literal_part(), Some(Part::Value), "{pattern}");
+            assert_eq!(filter.literal_part(), Some(RecordPart::Value), "{pattern}");
             assert!(filter.find_literal(text.as_bytes()).is_some(), "{pattern}");
             assert_eq!(filter.find_literal(b"nothing of that"), None, "{pattern}");
         }

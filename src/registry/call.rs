@@ -10,7 +10,7 @@ use serde::Serialize;
 use super::error::{ApiError, INVALID_VERSION, NO_VERSION, Result, STORE_FAILED};
 use super::ids::ForeignIds;
 use super::index_warnings::IndexWarnings;
-use super::request::Request;
+use super::request::RegistryRequest;
 use crate::decoding::{Contents, Registered, split_context};
 use crate::log::LogName;
 use crate::security::{Action, Need};
@@ -18,7 +18,7 @@ use crate::service::NewRecord;
 use crate::service::audit::Event;
 
 pub(super) struct Call<'a> {
-    pub(super) request: &'a Request,
+    pub(super) request: &'a RegistryRequest,
     pub(super) contents: &'a Contents,
     /// Why schemas may be missing from the contents.
     pub(super) problem: Option<&'a str>,

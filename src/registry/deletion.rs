@@ -10,7 +10,7 @@ use super::error::{
 };
 use super::records::{markers, record, version_fields};
 use super::settings::require_writable;
-use crate::decoding::{Key, Registered};
+use crate::decoding::{Registered, RegistryKey};
 use crate::security::Need;
 use crate::service::audit::Event;
 
@@ -34,7 +34,7 @@ pub(super) fn delete_subject(call: &Call<'_>) -> Result<Outcome> {
     versions.retain(|it| it.is_deleted == is_permanent);
 
     let mut outcome = delete(call, &subject, &versions, is_permanent)?;
-    for key in [Key::Config(Some(subject.clone())), Key::Mode(Some(subject))] {
+    for key in [RegistryKey::Config(Some(subject.clone())), RegistryKey::Mode(Some(subject))] {
         outcome.records.extend(markers(call.contents, &key));
     }
     Ok(outcome)
@@ -83,7 +83,7 @@ fn delete(
 
     let mut outcome = Outcome::of(&numbers);
     for stored in versions {
-        let key = Key::Version(subject.to_owned(), stored.version());
+        let key = RegistryKey::Version(subject.to_owned(), stored.version());
         if is_permanent {
             outcome.records.extend(markers(call.contents, &key));
         } else {

@@ -52,30 +52,30 @@ pub(super) fn is_spelled_alike(one: &Definition, other: &Definition) -> bool {
 /// Whether two stored versions have the same schema.
 pub(super) fn is_same(contents: &Contents, one: &Registered, other: &Registered) -> bool {
     is_spelled_alike(&one.definition, &other.definition)
-        || Identity::of_stored(contents, one).is_some_and(|it| it.is_of(contents, other))
+        || SchemaIdentity::of_stored(contents, one).is_some_and(|it| it.is_of(contents, other))
 }
 
 #[derive(Debug)]
-pub(super) struct Identity {
+pub(super) struct SchemaIdentity {
     pub(super) fingerprint: Fingerprint,
     /// The name and the id of each reference, sorted.
     references: Vec<(String, u32)>,
 }
 
-impl Identity {
+impl SchemaIdentity {
     pub(super) fn of(
         contents: &Contents,
         subject: &str,
         definition: &Definition,
         schema: &Schema,
-    ) -> Identity {
+    ) -> SchemaIdentity {
         let references = references(contents, subject, definition);
-        Identity { fingerprint: fingerprint(definition, schema), references }
+        SchemaIdentity { fingerprint: fingerprint(definition, schema), references }
     }
 
-    fn of_stored(contents: &Contents, stored: &Registered) -> Option<Identity> {
+    fn of_stored(contents: &Contents, stored: &Registered) -> Option<SchemaIdentity> {
         let references = references(contents, &stored.subject, &stored.definition);
-        Some(Identity { fingerprint: stored_fingerprint(contents, stored)?, references })
+        Some(SchemaIdentity { fingerprint: stored_fingerprint(contents, stored)?, references })
     }
 
     /// Whether a stored version has this schema.

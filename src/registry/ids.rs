@@ -6,7 +6,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 
-use super::identity::{Identity, is_same, stored_fingerprint};
+use super::identity::{SchemaIdentity, is_same, stored_fingerprint};
 use super::records::essence;
 use crate::decoding::{Contents, Registered, split_context};
 use crate::locks::Mutex;
@@ -52,7 +52,7 @@ impl ForeignIds<'_> {
     }
 
     /// The id for a schema.
-    pub(super) fn assign(self, identity: &Identity) -> u32 {
+    pub(super) fn assign(self, identity: &SchemaIdentity) -> u32 {
         let contents = &self.snapshot.contents;
         let is_shared = |id: &u32| may_share(contents, *id, identity);
         self.update();
@@ -80,7 +80,7 @@ pub(super) fn has_rules(stored: &Registered) -> bool {
 }
 
 /// Whether an id means this schema and nothing else.
-fn may_share(contents: &Contents, id: u32, identity: &Identity) -> bool {
+fn may_share(contents: &Contents, id: u32, identity: &SchemaIdentity) -> bool {
     let mut holders = holders(contents, id);
     let Some(first) = holders.next() else { return false };
     !has_rules(first)

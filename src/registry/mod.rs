@@ -29,6 +29,6 @@ mod service;
 mod settings;
 
 pub(crate) use self::error::ApiError;
-pub(crate) use self::request::{Permissions, Request};
+pub(crate) use self::request::{Permissions, RegistryRequest};
 pub(crate) use self::routes::{ROUTES, Route};
 pub(crate) use self::service::SchemaRegistry;

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::decoding::{Contents, Definition, Key};
+use crate::decoding::{Contents, Definition, RegistryKey};
 use crate::log::Reserved;
 use crate::service::NewRecord;
 
@@ -30,13 +30,13 @@ pub(super) fn version_fields(
     fields
 }
 
-pub(super) fn record(key: &Key, fields: Fields) -> NewRecord {
+pub(super) fn record(key: &RegistryKey, fields: Fields) -> NewRecord {
     NewRecord { key: Some(spell(key).into()), ..NewRecord::new(Value::Object(fields).to_string()) }
 }
 
 /// A delete marker for each spelling of the key. Compaction compares bytes, so a record with another spelling would
 /// outlast a single marker.
-pub(super) fn markers(contents: &Contents, key: &Key) -> Vec<NewRecord> {
+pub(super) fn markers(contents: &Contents, key: &RegistryKey) -> Vec<NewRecord> {
     let mut headers = Vec::new();
     Reserved { is_value_null: true, ..Reserved::default() }.append_to(&mut headers);
     let marker = |spelling: Vec<u8>| NewRecord {
@@ -49,13 +49,13 @@ pub(super) fn markers(contents: &Contents, key: &Key) -> Vec<NewRecord> {
 }
 
 /// Spells a key as Confluent's registry does.
-fn spell(key: &Key) -> Vec<u8> {
+fn spell(key: &RegistryKey) -> Vec<u8> {
     let (keytype, subject, rest) = match key {
-        Key::Version(subject, version) => {
+        RegistryKey::Version(subject, version) => {
             ("SCHEMA", json!(subject), format!(r#""version":{version},"magic":1"#))
         }
-        Key::Config(subject) => ("CONFIG", json!(subject), r#""magic":0"#.to_owned()),
-        Key::Mode(subject) => ("MODE", json!(subject), r#""magic":0"#.to_owned()),
+        RegistryKey::Config(subject) => ("CONFIG", json!(subject), r#""magic":0"#.to_owned()),
+        RegistryKey::Mode(subject) => ("MODE", json!(subject), r#""magic":0"#.to_owned()),
     };
     format!(r#"{{"keytype":"{keytype}","subject":{subject},{rest}}}"#).into_bytes()
 }

@@ -5,13 +5,15 @@ use serde_json::{Value, json};
 
 use super::call::{Call, Outcome};
 use super::error::{ApiError, DENIED, INCOMPATIBLE, NO_SCHEMA, NOT_PERMITTED, Result};
-use super::identity::{Identity, is_descriptor, is_spelled_alike, parse};
+use super::identity::{SchemaIdentity, is_descriptor, is_spelled_alike, parse};
 use super::ids::{has_rules, holders};
 use super::queries::describe;
 use super::records::{essence, record, version_fields};
 use super::schemas::{Schema, Steps};
 use super::settings::{LEVEL, MAX_NAME_BYTES, MODE, require_room, require_writable};
-use crate::decoding::{Definition, Key, MAX_REFERENCES, Registered, parse_untrusted, plain_guid};
+use crate::decoding::{
+    Definition, MAX_REFERENCES, Registered, RegistryKey, parse_untrusted, plain_guid,
+};
 use crate::security::Need;
 
 /// The most text of earlier versions, with their references, that one check of compatibility parses.
@@ -66,10 +68,10 @@ impl Submission {
         Ok(submission)
     }
 
-    fn parse(&self, call: &Call<'_>, subject: &str) -> Result<(Schema, Identity)> {
+    fn parse(&self, call: &Call<'_>, subject: &str) -> Result<(Schema, SchemaIdentity)> {
         let parsed = parse(call.contents, subject, &self.definition);
         let schema = parsed.map_err(ApiError::invalid_schema)?.schema;
-        let identity = Identity::of(call.contents, subject, &self.definition, &schema);
+        let identity = SchemaIdentity::of(call.contents, subject, &self.definition, &schema);
         Ok((schema, identity))
     }
 
@@ -96,7 +98,7 @@ impl Submission {
     fn find<'a>(
         &self,
         call: &Call<'_>,
-        identity: &Identity,
+        identity: &SchemaIdentity,
         among: &[&'a Registered],
         is_lookup: bool,
     ) -> Option<&'a Registered> {
@@ -212,7 +214,7 @@ fn find_or_add(call: &Call<'_>) -> Result<Outcome> {
 struct NewVersion {
     submission: Submission,
     schema: Schema,
-    identity: Identity,
+    identity: SchemaIdentity,
     id: Option<u32>,
     version: Option<i32>,
 }
@@ -251,7 +253,7 @@ fn add(call: &Call<'_>, new: NewVersion, is_import: bool) -> Result<Outcome> {
 /// Skips the versions whose records are unreadable, since compaction would remove those for a new one.
 fn next_version(call: &Call<'_>, subject: &str) -> Option<i32> {
     let newest = call.contents.version(subject, -1).map_or(0, Registered::version);
-    let key = |version| Key::Version(subject.to_owned(), version);
+    let key = |version| RegistryKey::Version(subject.to_owned(), version);
     (newest.checked_add(1)?..=i32::MAX).find(|it| call.contents.spellings(&key(*it)).is_empty())
 }
 
@@ -269,7 +271,7 @@ fn requested_number(name: &str, number: Option<i64>, is_strict: bool) -> Result<
 fn check_import(
     call: &Call<'_>,
     submission: &Submission,
-    identity: &Identity,
+    identity: &SchemaIdentity,
     version: i32,
     id: u32,
 ) -> Result<()> {
@@ -297,7 +299,7 @@ fn store(call: &Call<'_>, subject: &str, version: i32, id: u32, mut new: Definit
     }
     let mut fields = version_fields(subject, version, id, &new);
     fields.insert("deleted".to_owned(), false.into());
-    let records = vec![record(&Key::Version(subject.to_owned(), version), fields)];
+    let records = vec![record(&RegistryKey::Version(subject.to_owned(), version), fields)];
     let response = json!({"id": id, "version": version, "guid": plain_guid(&new).to_string()});
     Outcome { records, ..Outcome::of(&response) }
 }

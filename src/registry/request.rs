@@ -16,7 +16,7 @@ pub(crate) trait Permissions: Send + Sync {
     fn require(&self, topic: &LogName, need: Need) -> std::result::Result<(), AccessError>;
 }
 
-pub(crate) struct Request {
+pub(crate) struct RegistryRequest {
     /// The path of its route, such as `/subjects/{subject}`.
     pub(crate) pattern: &'static str,
     /// The path and the query, still percent-encoded.
@@ -27,7 +27,7 @@ pub(crate) struct Request {
     pub(crate) actor: Actor,
 }
 
-impl Request {
+impl RegistryRequest {
     /// The segment of the path that stands for a placeholder, such as `{id}`.
     pub(super) fn segment(&self, placeholder: &str) -> Option<String> {
         let position = self.pattern.split('/').position(|it| it == placeholder)?;

@@ -14,7 +14,7 @@ use super::call::{Call, Outcome};
 use super::error::{ApiError, Result, STORE_FAILED, TIMED_OUT};
 use super::ids::{ForeignIds, IdsByForm};
 use super::index_warnings::IndexWarnings;
-use super::request::Request;
+use super::request::RegistryRequest;
 use super::routes::Route;
 use crate::error::StableCode;
 use crate::locks::Mutex;
@@ -56,7 +56,7 @@ struct Unanswered {
 /// What a request keeps between its attempts.
 struct Attempts<'a> {
     route: &'static Route,
-    request: Arc<Request>,
+    request: Arc<RegistryRequest>,
     deadline: Instant,
     turn: Option<tokio::sync::MutexGuard<'a, ()>>,
     unanswered: Option<Unanswered>,
@@ -121,7 +121,7 @@ impl SchemaRegistry {
     pub(crate) async fn handle(
         self: &Arc<Self>,
         route: &'static Route,
-        request: Request,
+        request: RegistryRequest,
     ) -> Result<String> {
         let request = Arc::new(request);
         if route.resolves_id() {
@@ -210,7 +210,7 @@ impl SchemaRegistry {
     async fn decide(
         self: &Arc<Self>,
         route: &'static Route,
-        request: &Arc<Request>,
+        request: &Arc<RegistryRequest>,
         snapshot: &Arc<Snapshot>,
         is_confirmed: bool,
     ) -> Result<Outcome> {

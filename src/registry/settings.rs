@@ -8,15 +8,15 @@ use super::error::{
     NOT_PERMITTED, Result, STORE_FAILED,
 };
 use super::records::{Fields, essence, markers, record};
-use crate::decoding::{Key, MAX_CONTENTS_BYTES, parse_untrusted, split_context};
+use crate::decoding::{MAX_CONTENTS_BYTES, RegistryKey, parse_untrusted, split_context};
 use crate::security::Need;
 use crate::service::audit::Event;
 
 pub(super) const MAX_NAME_BYTES: usize = 1024;
 
 /// A kind of setting.
-pub(super) struct Setting {
-    key: fn(Option<String>) -> Key,
+pub(super) struct RegistrySetting {
+    key: fn(Option<String>) -> RegistryKey,
     /// The setting's field in a record, and its name in messages.
     field: &'static str,
     name: &'static str,
@@ -26,8 +26,8 @@ pub(super) struct Setting {
     if_invalid: u32,
 }
 
-pub(super) const LEVEL: Setting = Setting {
-    key: Key::Config,
+pub(super) const LEVEL: RegistrySetting = RegistrySetting {
+    key: RegistryKey::Config,
     field: "compatibilityLevel",
     name: "compatibility level",
     values: &[
@@ -43,8 +43,8 @@ pub(super) const LEVEL: Setting = Setting {
     if_invalid: INVALID_LEVEL,
 };
 
-pub(super) const MODE: Setting = Setting {
-    key: Key::Mode,
+pub(super) const MODE: RegistrySetting = RegistrySetting {
+    key: RegistryKey::Mode,
     field: "mode",
     name: "mode",
     values: &["READWRITE", "READONLY", "READONLY_OVERRIDE", "IMPORT"],
@@ -52,7 +52,7 @@ pub(super) const MODE: Setting = Setting {
     if_invalid: INVALID_MODE,
 };
 
-impl Setting {
+impl RegistrySetting {
     pub(super) fn stored(&self, call: &Call<'_>, subject: Option<&str>) -> Option<Fields> {
         call.contents.setting(&(self.key)(subject.map(str::to_owned)))
     }

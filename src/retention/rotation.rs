@@ -82,7 +82,7 @@ pub(crate) trait Appender {
 
 /// The state of one log between its rounds.
 pub(crate) struct Rotation<'a> {
-    files: Files<'a>,
+    files: RotatedFiles<'a>,
     appender: &'a dyn Appender,
     enforcer: RetentionEnforcer,
     /// The base offset of the active segment at the last pass, and the time of its end if it has failed.
@@ -95,7 +95,7 @@ pub(crate) struct Rotation<'a> {
 }
 
 /// The open log with its catalog.
-struct Files<'a> {
+struct RotatedFiles<'a> {
     log: &'a Log,
     name: LogName,
     reader: CatalogReader,
@@ -103,7 +103,7 @@ struct Files<'a> {
 }
 
 /// What the catalog and the flags ask for at one moment.
-struct Plan {
+struct RotationPlan {
     catalog: Arc<Catalog>,
     entry: LogEntry,
     retention: Retention,
@@ -121,7 +121,7 @@ impl<'a> Rotation<'a> {
         appender: &'a dyn Appender,
     ) -> Rotation<'a> {
         Rotation {
-            files: Files { log, name, reader, config },
+            files: RotatedFiles { log, name, reader, config },
             appender,
             enforcer: RetentionEnforcer::default(),
             last_pass: None,
@@ -154,7 +154,7 @@ impl<'a> Rotation<'a> {
     }
 
     /// Says why a log that has filled its disk stays above its limit, if it was written without that limit.
-    fn warn_of_large_segment(&mut self, plan: &Plan) {
+    fn warn_of_large_segment(&mut self, plan: &RotationPlan) {
         let Some(limit_bytes) = plan.retention.max_bytes else { return };
         let log = self.files.log;
         if self.has_warned_of_segment
@@ -188,7 +188,7 @@ impl<'a> Rotation<'a> {
         }
     }
 
-    fn plan(&mut self) -> Option<Plan> {
+    fn plan(&mut self) -> Option<RotationPlan> {
         let plan = self.files.plan();
         if let Err(reason) = &plan
             && !self.is_blocked
@@ -200,7 +200,7 @@ impl<'a> Rotation<'a> {
     }
 
     /// Keeps segments small, since only sealed ones are compressed, and only whole ones are removed.
-    fn limit_active_segment(&self, plan: &Plan) {
+    fn limit_active_segment(&self, plan: &RotationPlan) {
         let log = self.files.log;
         let mut max_bytes = max_segment_bytes(plan.retention.max_bytes);
         if plan.compress_to == Waiting::NO_END {
@@ -214,7 +214,7 @@ impl<'a> Rotation<'a> {
         }
     }
 
-    fn is_pass_due(&self, plan: &Plan) -> bool {
+    fn is_pass_due(&self, plan: &RotationPlan) -> bool {
         let log = self.files.log;
         let active = log.active_base();
         let is_new = match self.last_pass {
@@ -231,9 +231,9 @@ impl<'a> Rotation<'a> {
     }
 
     /// Compresses the sealed segments. Returns whether the disk has room neither for that nor for new records.
-    fn compress(&mut self, plan: &Plan) -> bool {
-        let Files { log, config, .. } = self.files;
-        let Plan { catalog, entry, .. } = plan;
+    fn compress(&mut self, plan: &RotationPlan) -> bool {
+        let RotatedFiles { log, config, .. } = self.files;
+        let RotationPlan { catalog, entry, .. } = plan;
         let options = PackOptions {
             compress_to: plan.compress_to,
             free_bytes: log.available_bytes(),
@@ -270,7 +270,7 @@ impl<'a> Rotation<'a> {
 
     /// Removes the segments beyond the limits. If the log `is_stuck`, those that wait for compression count in full.
     /// Otherwise a log that has filled its disk would count nothing, and block its service forever.
-    fn remove(&mut self, plan: &Plan, is_stuck: bool) {
+    fn remove(&mut self, plan: &RotationPlan, is_stuck: bool) {
         if plan.retention.keeps_all() {
             return;
         }
@@ -300,9 +300,9 @@ impl<'a> Rotation<'a> {
     }
 }
 
-impl Files<'_> {
+impl RotatedFiles<'_> {
     /// Reads the catalog. The error says why nothing may be removed.
-    fn plan(&self) -> Result<Plan, String> {
+    fn plan(&self) -> Result<RotationPlan, String> {
         let unreadable = |error: LogError| format!("the catalog can't be read: {error}");
         let catalog = self.reader.load().map_err(unreadable)?;
         let entry = catalog.get(&self.name).map_err(|error| unreadable(error.into()))?.clone();
@@ -319,11 +319,11 @@ impl Files<'_> {
         } else {
             Offset(0)
         };
-        Ok(Plan { catalog, entry, retention, compress_to })
+        Ok(RotationPlan { catalog, entry, retention, compress_to })
     }
 
-    fn size_rule(&self, plan: &Plan) -> Option<SizeRule> {
-        let Plan { catalog, entry, retention, .. } = plan;
+    fn size_rule(&self, plan: &RotationPlan) -> Option<SizeRule> {
+        let RotationPlan { catalog, entry, retention, .. } = plan;
         let RotationConfig { limits, compresses, segment_bytes, .. } = self.config;
         let waiting = catalog.waiting(entry.id);
         let mut rule = SizeRule::of(catalog, entry, retention.max_bytes?, waiting, compresses);
@@ -339,7 +339,7 @@ impl Files<'_> {
     }
 }
 
-impl RetainedLog for Files<'_> {
+impl RetainedLog for RotatedFiles<'_> {
     /// A sealed segment that has lost all records has no age and no size, so it goes with the next one.
     fn segments(&self) -> Vec<SegmentInfo> {
         let mut segments = self.log.segments();
@@ -359,7 +359,7 @@ impl RetainedLog for Files<'_> {
     }
 
     fn truncate_before(&self, offset: Offset) -> Result<Offset, LogError> {
-        let Files { log, name, reader, config } = self;
+        let RotatedFiles { log, name, reader, config } = self;
         let catalog = reader.load()?;
         let segments =
             counted_for_hold(log.segments(), config.hold_bytes, || Ok(log.segment_sizes()))?;

@@ -15,13 +15,13 @@ use crate::log::{Catalog, LogEntry, Offset, SegmentSize, Waiting};
 pub(crate) struct SizeRule {
     pub(crate) limit_bytes: u64,
     floor_bytes: u64,
-    pub(crate) pending: Pending,
+    pub(crate) pending: PendingSegments,
     pub(crate) legacy: Option<Legacy>,
 }
 
 /// Which segments of a log wait for the packer, by the offset at which they begin. By default, none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Pending {
+pub(crate) struct PendingSegments {
     pub(crate) compresses_before: Offset,
     /// The minimum lag protects the later segments from compaction.
     pub(crate) compacts_before: Offset,
@@ -29,7 +29,7 @@ pub(crate) struct Pending {
     pub(crate) put_off_before: Offset,
 }
 
-impl Pending {
+impl PendingSegments {
     fn includes(self, segment: &SegmentSize) -> bool {
         let start = segment.offsets.start;
         (start < self.compresses_before && !segment.is_compressed)
@@ -42,7 +42,7 @@ impl SizeRule {
     pub(crate) fn at_most(limit_bytes: u64) -> SizeRule {
         // The newest records stay even under a limit of 0, which the library accepts.
         let floor_bytes = (limit_bytes - limit_bytes / 8).max(1);
-        SizeRule { limit_bytes, floor_bytes, pending: Pending::default(), legacy: None }
+        SizeRule { limit_bytes, floor_bytes, pending: PendingSegments::default(), legacy: None }
     }
 
     /// The rule for a log of the catalog that has this limit, and whose records were last seen `waiting` like that.

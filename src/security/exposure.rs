@@ -10,7 +10,7 @@ use std::env;
 use std::fs;
 use std::path::Path;
 
-use super::file::{Access, FileError};
+use super::file::{FileError, FilePermissions};
 
 const ROOT: u32 = 0;
 
@@ -19,7 +19,7 @@ const OF_OTHERS: u32 = 0o077;
 const READ_BY_GROUP: u32 = 0o040;
 
 /// Returns why the file must not hold a secret; `None` if it may.
-pub(super) fn exposure(path: &Path, access: Access) -> Option<FileError> {
+pub(super) fn exposure(path: &Path, access: FilePermissions) -> Option<FileError> {
     let mode = access.mode;
     let is_of_root = access.owner == ROOT;
     if !is_exposed(mode, is_of_root || is_credential(path)) {

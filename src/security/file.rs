@@ -77,14 +77,14 @@ pub(super) fn read_public(path: &Path) -> Result<Vec<u8>, FileError> {
 
 /// The owner and the permissions of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Access {
+pub(super) struct FilePermissions {
     /// The owner's UID.
     pub(super) owner: u32,
     pub(super) mode: u32,
 }
 
 /// Reads a file, and who has access to it. Both are read from the open file, so that it can't be replaced in between.
-pub(super) fn read(path: &Path) -> Result<(Vec<u8>, Access), FileError> {
+pub(super) fn read(path: &Path) -> Result<(Vec<u8>, FilePermissions), FileError> {
     let unreadable = |cause| FileError::Unreadable { path: path.to_owned(), cause };
     // Without `NONBLOCK`, opening a pipe would wait for a writer.
     let flags = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
@@ -101,7 +101,7 @@ pub(super) fn read(path: &Path) -> Result<(Vec<u8>, Access), FileError> {
     if bytes.len() as u64 > MAX_BYTES {
         return Err(FileError::TooLarge { path: path.to_owned() });
     }
-    Ok((bytes, Access { owner: metadata.uid(), mode: metadata.mode() & 0o7777 }))
+    Ok((bytes, FilePermissions { owner: metadata.uid(), mode: metadata.mode() & 0o7777 }))
 }
 
 #[cfg(test)]

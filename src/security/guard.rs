@@ -13,7 +13,7 @@ use super::access_error::AccessError;
 use super::acl::{AccessList, Action};
 use super::login::Passwords;
 use super::reload::Reload;
-use super::stored::{AccessTrust, Stored};
+use super::stored::{AccessTrust, UsableAccess};
 use super::subject::{ANONYMOUS, BadSubject, Subject, check_subject};
 use super::token::{ProviderKeys, TokenError, Verifier};
 use super::users::{LoginError, Session, Users};
@@ -33,7 +33,7 @@ pub(crate) struct Credentials<'a> {
 
 /// What the server's log says about an attempt to authenticate, if it fails.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Attempt<'a> {
+pub(crate) struct LoginAttempt<'a> {
     pub(crate) protocol: Option<&'static str>,
     pub(crate) client: Option<SocketAddr>,
     pub(crate) action: Option<Action>,
@@ -149,14 +149,14 @@ impl Guard {
     }
 
     /// The stored rules and users, as far as they count now. Never waits.
-    pub(crate) fn stored(&self) -> Stored {
-        let Some(trust) = &self.access_trust else { return Stored::Off };
-        trust.current().map_or(Stored::Untrusted, Stored::Trusted)
+    pub(crate) fn stored(&self) -> UsableAccess {
+        let Some(trust) = &self.access_trust else { return UsableAccess::Off };
+        trust.current().map_or(UsableAccess::Untrusted, UsableAccess::Trusted)
     }
 
     /// The stored users that can't log in, because the users file has their names.
     pub(crate) fn hidden_users(&self) -> Vec<String> {
-        let (Some(users), Stored::Trusted(access)) = (&self.users, self.stored()) else {
+        let (Some(users), UsableAccess::Trusted(access)) = (&self.users, self.stored()) else {
             return Vec::new();
         };
         access
@@ -192,7 +192,7 @@ impl Guard {
     pub(crate) fn require_known(
         &self,
         credentials: &Credentials<'_>,
-        attempt: Attempt<'_>,
+        attempt: LoginAttempt<'_>,
     ) -> Result<(Subject, Option<Session>), Unauthenticated> {
         self.identify(credentials, now_s()).map_err(|reason| self.unauthenticated(reason, attempt))
     }
@@ -203,14 +203,14 @@ impl Guard {
         &self,
         credentials: &Credentials<'_>,
         login: &Result<Session, LoginError>,
-        attempt: Attempt<'_>,
+        attempt: LoginAttempt<'_>,
     ) -> Result<Subject, Unauthenticated> {
         identify_user(credentials, login).map_err(|reason| self.unauthenticated(reason, attempt))
     }
 
     /// Counts, logs and returns the rejection of a request in flight whose session has ended.
     pub(crate) fn reject_ended(&self, subject: &Subject, reason: LoginError) -> AccessError {
-        let attempt = Attempt { user: subject.name(), ..Attempt::default() };
+        let attempt = LoginAttempt { user: subject.name(), ..LoginAttempt::default() };
         self.unauthenticated(reason.into(), attempt);
         AccessError::of_ended_session(reason)
     }
@@ -224,7 +224,7 @@ impl Guard {
         if let Subject::Named { expires_at_s: Some(expires_at_s), .. } = subject
             && now_s() >= *expires_at_s
         {
-            let attempt = Attempt { action: Some(action), ..Attempt::default() };
+            let attempt = LoginAttempt { action: Some(action), ..LoginAttempt::default() };
             return Err(self.unauthenticated(TokenError::Expired.into(), attempt));
         }
         Ok(())
@@ -276,9 +276,9 @@ impl Guard {
 
     /// Counts and logs a failed attempt. Each protocol, reason and user has a rate limit of its own, so that a flood
     /// doesn't hide the one service that has an old password.
-    fn unauthenticated(&self, reason: Reason, attempt: Attempt<'_>) -> Unauthenticated {
+    fn unauthenticated(&self, reason: Reason, attempt: LoginAttempt<'_>) -> Unauthenticated {
         self.n_unauthenticated.fetch_add(1, Ordering::Relaxed);
-        let Attempt { protocol, client, action, user } = attempt;
+        let LoginAttempt { protocol, client, action, user } = attempt;
         let user = user.filter(|name| self.users.as_ref().is_some_and(|users| users.knows(name)));
         if let Some(n_suppressed) = self.warnings.admit(&format!("{protocol:?} {reason} {user:?}"))
         {

@@ -7,7 +7,7 @@ use crate::log::access::StoredAccess;
 
 /// What a guard may use of the stored rules and users, at one moment.
 #[derive(Clone, Debug)]
-pub(crate) enum Stored {
+pub(crate) enum UsableAccess {
     /// The server runs without `--stored-access`.
     Off,
     /// The server can't tell whether its copy is current, so a right that it has stored may have been revoked.

@@ -14,8 +14,8 @@ use hyper::header::{AUTHORIZATION, HeaderMap};
 use super::caller::Caller;
 use crate::log::{CatalogError, LogError, LogName};
 use crate::security::{
-    ANONYMOUS, AccessError, Attempt, CredentialKind, Credentials, Guard, Identity, Login,
-    LoginError, Session, Stored, Subject, Users, bearer_token,
+    ANONYMOUS, AccessError, CredentialKind, Credentials, Guard, Identity, Login, LoginAttempt,
+    LoginError, Session, Subject, UsableAccess, Users, bearer_token,
 };
 use crate::service::ServiceError;
 
@@ -23,7 +23,7 @@ pub(super) use crate::security::{Action, Need};
 
 /// Who may make a kind of request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Access {
+pub(super) enum RequiredAccess {
     /// Everybody who can connect. For probes.
     Open,
     /// Any authenticated caller.
@@ -34,10 +34,10 @@ pub(super) enum Access {
     Needs(Need),
 }
 
-impl Access {
+impl RequiredAccess {
     /// Whether such requests use the log, so that it has to be open.
     pub(super) const fn uses_log(self) -> bool {
-        matches!(self, Access::Needs(need) if !matches!(need.action(), Action::Metrics))
+        matches!(self, RequiredAccess::Needs(need) if !matches!(need.action(), Action::Metrics))
     }
 }
 
@@ -60,8 +60,8 @@ pub(super) struct Remote<'a> {
 }
 
 impl Remote<'_> {
-    const fn attempt(self, action: Option<Action>) -> Attempt<'static> {
-        Attempt { protocol: Some(self.protocol), client: self.address, action, user: None }
+    const fn attempt(self, action: Option<Action>) -> LoginAttempt<'static> {
+        LoginAttempt { protocol: Some(self.protocol), client: self.address, action, user: None }
     }
 
     fn identity(self, subject: Subject, is_stored: bool) -> Arc<Identity> {
@@ -128,7 +128,7 @@ impl Admission {
 
     /// Whether the server has `--stored-access`, but can't confirm that what it has stored is current.
     pub(super) fn lacks_trust(&self) -> bool {
-        self.guard.as_ref().is_some_and(|guard| matches!(guard.stored(), Stored::Untrusted))
+        self.guard.as_ref().is_some_and(|guard| matches!(guard.stored(), UsableAccess::Untrusted))
     }
 
     /// Checks the credentials of a request, and its caller's permission on the log that it names; `None` names the
@@ -136,15 +136,15 @@ impl Admission {
     /// only if `request_login` has attached the result of its check to the request.
     pub(super) fn admit<B>(
         &self,
-        access: Access,
+        access: RequiredAccess,
         log: Option<&str>,
         remote: Remote<'_>,
         request: &Request<B>,
     ) -> Result<Caller, Denial> {
-        let need = if let Access::Needs(need) = access { Some(need) } else { None };
+        let need = if let RequiredAccess::Needs(need) = access { Some(need) } else { None };
         let action = need.map(Need::action);
         let mut caller = Caller::default();
-        if self.is_guarded() && access != Access::Open {
+        if self.is_guarded() && access != RequiredAccess::Open {
             caller = match request.extensions().get() {
                 Some(login) => self.log_in(remote, login, action)?,
                 None => self.authenticate(remote, bearer(request.headers()), action)?,
@@ -200,7 +200,7 @@ impl Admission {
         match login {
             Login::Token(token) => self.authenticate(remote, Some(token), action).or(Err(rejected)),
             Login::User { name, result } => {
-                let attempt = Attempt { user: Some(name), ..remote.attempt(action) };
+                let attempt = LoginAttempt { user: Some(name), ..remote.attempt(action) };
                 // A password that wasn't checked is counted and logged, too, so that a flood shows in full.
                 let subject =
                     guard.require_user(&credentials(remote.certificate, None), result, attempt);

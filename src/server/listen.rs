@@ -132,7 +132,7 @@ impl Server {
         let http = async {
             let Some(listener) = listeners.http else { return };
             let address = listener.local_addr().ok();
-            let parts = http::Parts {
+            let parts = http::RouteParts {
                 logs: Arc::clone(&logs),
                 config: &config,
                 address,
@@ -194,7 +194,7 @@ impl Server {
             grace: PROBE_GRACE,
             ..(*self.config).clone()
         });
-        let parts = http::Parts {
+        let parts = http::RouteParts {
             logs: self.logs,
             config: &config,
             address: listener.local_addr().ok(),

@@ -30,12 +30,12 @@ use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::PeerStream;
 use super::connection::quick_ack::{
-    Acknowledge, Frames, HttpRequests, QuickAck, http2_frames, kafka_requests, tls_records,
+    Acknowledge, HttpRequests, LengthFrames, QuickAck, http2_frames, kafka_requests, tls_records,
 };
 use super::connection::send_queue::TcpTransport;
 use super::connection::slot_holder::SlotHolder;
 use super::grpc::{self, Calls, LongCalls, N_SHORT_CALLS};
-use super::http::{Client, Router};
+use super::http::{HttpClientInfo, Router};
 use super::kafka::{self, Broker, Endpoint, SecurityProtocol};
 use super::limits::response_budget::OverflowLimit;
 use super::rejection_log::ClientAddress;
@@ -76,18 +76,25 @@ pub(super) async fn serve_http(
     let Some(tls) = &config.protection.tls else {
         let stream = PeerStream::new(stream);
         let peer = Some(stream.peer());
-        let client = Client { address, certificate: None, peer };
+        let client = HttpClientInfo { address, certificate: None, peer };
         return http(stream, client, router, slots, config, shutdown).await;
     };
     let acceptor = tls.acceptor(Alpn::Http1);
     let Some((stream, certificate)) = handshake(stream, acceptor, &config).await else { return };
-    http(stream, Client { address, certificate, peer: None }, router, slots, config, shutdown)
-        .await;
+    http(
+        stream,
+        HttpClientInfo { address, certificate, peer: None },
+        router,
+        slots,
+        config,
+        shutdown,
+    )
+    .await;
 }
 
 async fn http<S: AsyncRead + AsyncWrite + Acknowledge + TcpTransport + Send + Unpin + 'static>(
     stream: S,
-    client: Client,
+    client: HttpClientInfo,
     router: Arc<Router>,
     slots: Arc<SlotHolder>,
     config: Arc<ServerConfig>,
@@ -185,7 +192,7 @@ async fn handshake(
     stream: TcpStream,
     acceptor: TlsAcceptor,
     config: &ServerConfig,
-) -> Option<(TlsStream<QuickAck<TcpStream, Frames<5>>>, Option<Certificate>)> {
+) -> Option<(TlsStream<QuickAck<TcpStream, LengthFrames<5>>>, Option<Certificate>)> {
     let client = stream.peer_addr().ok()?;
     let stream = QuickAck::new(stream, tls_records());
     let accepted = acceptor.accept(stream, config.tls_handshake_timeout).await;
@@ -234,8 +241,12 @@ async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
     let open_calls = slots.requests.clone();
     let call_counter = open_calls.clone();
     let long_calls = LongCalls::new(config.max_concurrent_streams);
-    let client =
-        grpc::Client { address, certificate, long_calls, overflow_limit: OverflowLimit::default() };
+    let client = grpc::GrpcClientInfo {
+        address,
+        certificate,
+        long_calls,
+        overflow_limit: OverflowLimit::default(),
+    };
     let coalescer = Coalescer::default();
     let bodies = coalescer.clone();
     let admission = Admission::by(config.protection.guard.clone());
@@ -306,7 +317,7 @@ pub(super) async fn serve_kafka(
     shutdown: Shutdown,
 ) {
     let (config, Ok(address)) = (&broker.config, stream.peer_addr()) else { return };
-    let mut client = kafka::Client { address, endpoint, certificate: None };
+    let mut client = kafka::KafkaClientInfo { address, endpoint, certificate: None };
     let Some(acceptor) = kafka_acceptor(config, client.endpoint.security) else {
         let stream = QuickAck::new(stream, kafka_requests());
         let stream = with_write_timeout(stream, config.write_stall_timeout);

@@ -7,7 +7,7 @@ use turmoil::net::TcpListener;
 
 use super::connection::connection_slots::ConnectionSlots;
 use super::connection::slot_holder::SlotHolder;
-use super::kafka::{self, Broker, Client, Endpoint, TopicDefaults};
+use super::kafka::{self, Broker, Endpoint, KafkaClientInfo, TopicDefaults};
 use super::{ServerConfig, shutdown};
 use crate::log::{LogConfig, LogSettings};
 use crate::service::LogRegistry;
@@ -38,7 +38,7 @@ pub(crate) async fn serve_kafka(listener: TcpListener, logs: LogRegistry) -> io:
     let (_trigger, shutdown) = shutdown();
     loop {
         let (stream, address) = listener.accept().await?;
-        let client = Client { address, endpoint: endpoint.clone(), certificate: None };
+        let client = KafkaClientInfo { address, endpoint: endpoint.clone(), certificate: None };
         let slots = ConnectionSlots::new(2, 0);
         let slots = SlotHolder::new(slots.claim().slot().await, slots.claim().slot().await);
         let broker = Arc::clone(&broker);

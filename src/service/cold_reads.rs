@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::bucket::evicted::{Attempt, Evicted, unavailable};
 use super::log_copy::LogCopy;
 use super::read_permits::wait_for_download;
-use crate::bucket::{Access, Arrival};
+use crate::bucket::{PendingDownload, ReadPattern};
 use crate::error::StableCode;
 use crate::log::{CommittedLog, LogError, Offset};
 use crate::service::types::chunk;
@@ -24,7 +24,7 @@ const MAX_WAIT: Duration = Duration::from_secs(25);
 pub(super) async fn unless_evicted<T: Send + 'static>(
     log: &dyn LogCopy,
     local: Result<T, ServiceError>,
-    (offset, access): (Offset, Access),
+    (offset, access): (Offset, ReadPattern),
     work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Clone + Send + 'static,
 ) -> Result<T, ServiceError> {
     let cause = local.as_ref().err().and_then(ServiceError::cause);
@@ -60,7 +60,7 @@ pub(super) async fn chunk_unless_evicted(
     let skips_pack = limits.skips_corrupt
         && matches!(local, Err(ServiceError { code: StableCode::OffsetOutOfRange, .. }));
     let of_pack = move |pack: &CommittedLog| chunk::read(pack.scan(from)?, &limits);
-    let damage = match unless_evicted(log, local, (from, Access::Sequential), of_pack).await {
+    let damage = match unless_evicted(log, local, (from, ReadPattern::Sequential), of_pack).await {
         Err(damage) if skips_pack && damage.code == StableCode::Corrupt => damage,
         read => return read,
     };
@@ -73,7 +73,7 @@ pub(super) async fn chunk_unless_evicted(
     Ok(Chunk { records: Vec::new(), missing: vec![missing], next })
 }
 
-async fn wait(arrival: Arrival, deadline: Instant) -> Result<(), LogError> {
+async fn wait(arrival: PendingDownload, deadline: Instant) -> Result<(), LogError> {
     let has_arrived = wait_for_download(arrival, deadline).await;
     has_arrived
         .then_some(())
@@ -83,7 +83,7 @@ async fn wait(arrival: Arrival, deadline: Instant) -> Result<(), LogError> {
 /// Runs `work` on the pack that has an offset, and never waits for the bucket. `None` if the offset isn't evicted.
 pub(super) async fn attempt<T: Send + 'static>(
     log: &dyn LogCopy,
-    (offset, access): (Offset, Access),
+    (offset, access): (Offset, ReadPattern),
     work: impl FnOnce(&CommittedLog) -> Result<T, LogError> + Send + 'static,
 ) -> Result<Option<Attempt<T>>, ServiceError> {
     let has_offset = |evicted: &Evicted| evicted.offsets.contains(&offset);
@@ -136,8 +136,10 @@ pub(super) async fn offset_at_time(
     while let Some(evicted) = log.evicted()?.filter(may_have) {
         let found = match evicted.first_of_time(timestamp_us)? {
             Attempt::Done(Some(first)) => {
-                attempt(log, (first, Access::Random), move |pack| pack.offset_at_time(timestamp_us))
-                    .await?
+                attempt(log, (first, ReadPattern::Random), move |pack| {
+                    pack.offset_at_time(timestamp_us)
+                })
+                .await?
             }
             Attempt::Done(None) => break,
             Attempt::Waiting(arrival) => Some(Attempt::Waiting(arrival)),

@@ -13,11 +13,11 @@ use super::backend::Backend;
 use super::bucket::evicted::Attempt;
 use super::cold_reads;
 use super::log_copy::{LogCopy, Reply};
-use crate::bucket::Access;
+use crate::bucket::ReadPattern;
 use crate::error::StableCode;
 use crate::log::{
-    CommittedLog, FrameForm, Frames, Log, LogError, LogId, LogName, MissingFiles, Offset,
-    PackStatus, Scan, TimeRules,
+    CommittedLog, FileLoss, FrameForm, Frames, Log, LogError, LogId, LogName, Offset, PackStatus,
+    Scan, TimeRules,
 };
 use crate::service::types::chunk;
 use crate::service::{
@@ -175,7 +175,7 @@ impl LogHandle {
                 read = chunk.records.pop().ok_or_else(|| self.explain_gap(offset).into());
             }
 
-            let at = (offset, Access::Random);
+            let at = (offset, ReadPattern::Random);
             let read = cold_reads::unless_evicted(&*self.copy, read, at, record).await;
             self.copy.meter().read(started, &read);
             read
@@ -267,7 +267,7 @@ impl LogHandle {
         work: impl FnOnce(Scan) -> Result<T, LogError> + Send + 'static,
     ) -> Reply<'_, Option<Attempt<T>>> {
         let of_pack = move |pack: &CommittedLog| work(pack.scan(from)?);
-        Box::pin(cold_reads::attempt(&*self.copy, (from, Access::Sequential), of_pack))
+        Box::pin(cold_reads::attempt(&*self.copy, (from, ReadPattern::Sequential), of_pack))
     }
 
     /// Reads the first records of a range as they are stored: at least one, unless the range is empty.
@@ -279,7 +279,7 @@ impl LogHandle {
             self.read_barrier(Some(range.start)).await?;
             let wanted = range.clone();
             let local = self.copy.with_records(move |log| log.readable_frames(wanted, form)).await;
-            let from = (range.start, Access::Sequential);
+            let from = (range.start, ReadPattern::Sequential);
             let of_pack = move |pack: &CommittedLog| pack.frames(range.clone());
             cold_reads::unless_evicted(&*self.copy, local, from, of_pack).await
         })
@@ -330,9 +330,9 @@ impl LogHandle {
     }
 
     /// The files that a standalone log has lost. A node names none, since its peers have the records.
-    pub(crate) async fn missing_files(&self) -> Result<MissingFiles, ServiceError> {
+    pub(crate) async fn missing_files(&self) -> Result<FileLoss, ServiceError> {
         if self.backend.is_replicated() {
-            return Ok(MissingFiles::default());
+            return Ok(FileLoss::default());
         }
         self.copy.query(|log| Ok(log.missing_files())).await
     }

@@ -66,7 +66,7 @@ pub(crate) mod transactions;
 mod types;
 pub(crate) mod vitals;
 
-pub(crate) use crate::bucket::Arrival;
+pub(crate) use crate::bucket::PendingDownload;
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset};
 pub(crate) use crate::records::topic_rules::TopicRules;
 pub(crate) use crate::retention::Retention;
@@ -107,7 +107,7 @@ pub(crate) use schema_topic::{Schemas, Snapshot};
 pub(crate) use schemas::Decoder;
 pub(crate) use scrub::ScrubThread;
 pub(crate) use scrub::recheck::{check_again, disown_foreign_stores};
-pub(crate) use search::{DecodedFields, Found, SEARCH_STEP_BYTES, search, search_decoded};
+pub(crate) use search::{DecodedFields, FoundRecords, SEARCH_STEP_BYTES, search, search_decoded};
 pub(crate) use stats::export as export_logs;
 pub(crate) use times::{end_at_time, end_of_search, end_of_span, truncation_point};
 pub(crate) use transactions::IdLock;

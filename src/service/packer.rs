@@ -52,7 +52,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use self::run::PassRun;
-use self::schedule::{Policy, Schedule, Shape, Situation, Step};
+use self::schedule::{PackerStep, Policy, Schedule, Shape, Situation};
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::WholeLog;
 use crate::error::StableCode;
@@ -361,13 +361,13 @@ impl Packer {
             return Ok(());
         }
         match schedule.next_step(policy, situation, &mut lower_limit)? {
-            Step::Wait => {}
-            Step::Seal => log.seal_to_pack()?,
-            Step::SealForCompaction => {
+            PackerStep::Wait => {}
+            PackerStep::Seal => log.seal_to_pack()?,
+            PackerStep::SealForCompaction => {
                 log.seal_to_pack()?;
                 schedule.sealed(next, Instant::now());
             }
-            Step::Pass { compact_before } => {
+            PackerStep::Pass { compact_before } => {
                 self.pass((entry, policy), log, compact_before, schedule)?;
             }
         }

@@ -14,7 +14,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use crate::bucket::Arrival;
+use crate::bucket::PendingDownload;
 use crate::service::ServiceError;
 use tokio::time::{Instant, timeout_at};
 
@@ -40,7 +40,7 @@ struct Read {
 enum Need {
     Barrier(BoxFuture<'static, Confirmed>),
     PeerCopy,
-    Download(Arrival, Instant),
+    Download(PendingDownload, Instant),
 }
 
 /// The permits of one interface.
@@ -128,7 +128,7 @@ pub(crate) async fn wait_for_barrier(
 
 /// Waits for a download from the bucket, without the caller's permit if it has one. Returns `false` if the read's first
 /// `deadline` has passed.
-pub(super) async fn wait_for_download(arrival: Arrival, deadline: Instant) -> bool {
+pub(super) async fn wait_for_download(arrival: PendingDownload, deadline: Instant) -> bool {
     match READ.try_with(|read| *read.borrow_mut().download_deadline.get_or_insert(deadline)) {
         Ok(deadline) if Instant::now() < deadline => {
             stop_for(Need::Download(arrival, deadline)).await

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 use super::schema_topic::{Schemas, Snapshot};
-use crate::decoding::{Decoded, Embedding, Part, Side, Style, Subjects};
+use crate::decoding::{Decoded, DecodedPart, Embedding, Side, Style, Subjects};
 use crate::log::LogName;
 use crate::service::{Record, ServiceError};
 use crate::text::decoded_record::framed;
@@ -87,11 +87,11 @@ impl PreparedDecoder {
         Decoded { key: self.part(record, Side::Key), value: self.part(record, Side::Value) }
     }
 
-    fn part(&self, record: &Record, side: Side) -> Part {
+    fn part(&self, record: &Record, side: Side) -> DecodedPart {
         let framed = match framed(&record.borrowed(), side) {
             Ok(Some(framed)) => framed,
-            Ok(None) => return Part::Plain,
-            Err(error) => return Part::Failed(error),
+            Ok(None) => return DecodedPart::Plain,
+            Err(error) => return DecodedPart::Failed(error),
         };
         let found = self.snapshot.index.lock().find(&framed, &self.subjects);
         // The last text doesn't tell whether the schema exists.
@@ -104,7 +104,7 @@ impl PreparedDecoder {
         } else {
             "belongs to no subject of this topic, and others need permission to consume _schemas"
         };
-        Part::with_id(&framed, found, if_unknown, self.style)
+        DecodedPart::with_id(&framed, found, if_unknown, self.style)
     }
 }
 

@@ -29,14 +29,14 @@ pub(crate) type DecodedFields = BTreeMap<Offset, Vec<u8>>;
 
 /// Records, and what was decoded of them.
 #[derive(Debug, Default)]
-pub(crate) struct Found {
+pub(crate) struct FoundRecords {
     pub(crate) chunk: Chunk,
     pub(crate) decoded: DecodedFields,
     /// The records that a filter has seen as bytes because they couldn't be decoded, in order, whether they match or not.
     pub(crate) undecoded: Vec<Offset>,
 }
 
-impl Found {
+impl FoundRecords {
     /// How many of the records before `end` couldn't be decoded. Those from there on will be searched again.
     pub(crate) fn n_undecoded_before(&self, end: Offset) -> usize {
         self.undecoded.partition_point(|offset| *offset < end)
@@ -65,13 +65,14 @@ pub(crate) async fn search_decoded(
     limits: ScanLimits,
     filter: Option<&Arc<RecordFilter>>,
     decoder: Option<&Decoder>,
-) -> Result<Found, ServiceError> {
+) -> Result<FoundRecords, ServiceError> {
     let Some(filter) = filter else {
         let scanned = log.scan(from, limits).await?;
         return match prepare(decoder, &scanned).await? {
-            None => Ok(Found { chunk: scanned, ..Found::default() }),
+            None => Ok(FoundRecords { chunk: scanned, ..FoundRecords::default() }),
             decoder => {
-                select_apart(Found::default(), scanned, Arc::default(), decoder, limits).await
+                select_apart(FoundRecords::default(), scanned, Arc::default(), decoder, limits)
+                    .await
             }
         };
     };
@@ -86,7 +87,7 @@ pub(crate) async fn search_decoded(
         return Ok(found);
     }
 
-    let mut found = Found::default();
+    let mut found = FoundRecords::default();
     found.chunk.next = first_candidate(log, from, limits, &filter).await;
     if found.chunk.next > from {
         return Ok(found);
@@ -141,7 +142,7 @@ async fn search_in_place(
     from: Offset,
     limits: ScanLimits,
     filter: &Arc<RecordFilter>,
-) -> Result<Option<Found>, ServiceError> {
+) -> Result<Option<FoundRecords>, ServiceError> {
     let meter = log.meter();
     let started = meter.start();
     log.read_barrier(Some(from)).await?;
@@ -156,10 +157,10 @@ async fn search_in_place(
         let chunk = chunk::read_matching(scan, &limits, &filter, deadline).ok()?;
         let field = |record: &Record| (record.offset, match_field(&filter, &record.value));
         let decoded = chunk.records.iter().map(field).filter(|(_, it)| !it.is_empty()).collect();
-        Some(Found { chunk, decoded, ..Found::default() })
+        Some(FoundRecords { chunk, decoded, ..FoundRecords::default() })
     };
     let found = spawn_blocking(step).await.map_err(ServiceError::internal)?;
-    if let Some(Found { chunk, .. }) = &found {
+    if let Some(FoundRecords { chunk, .. }) = &found {
         let n_bytes = chunk.records.iter().map(Record::content_bytes).sum();
         meter.count_read(started, chunk.records.len() as u64, n_bytes);
     }
@@ -180,12 +181,12 @@ async fn prepare(
 
 /// Patterns and decoding may be slow, so they hold up neither a storage thread nor the runtime.
 async fn select_apart(
-    found: Found,
+    found: FoundRecords,
     scanned: Chunk,
     filter: Arc<RecordFilter>,
     decoder: Option<PreparedDecoder>,
     limits: ScanLimits,
-) -> Result<Found, ServiceError> {
+) -> Result<FoundRecords, ServiceError> {
     let run = move || select(found, scanned, &filter, decoder.as_ref(), &limits, MAX_STEP_TIME);
     spawn_blocking(run).await.map_err(ServiceError::internal)
 }
@@ -200,7 +201,7 @@ fn match_field(filter: &RecordFilter, value: &[u8]) -> Vec<u8> {
     Vec::new()
 }
 
-/// If a record matches: its [fields](DecodedFields), which may be empty. Adds to [`Found::undecoded`].
+/// If a record matches: its [fields](DecodedFields), which may be empty. Adds to [`FoundRecords::undecoded`].
 fn matched(
     record: &Record,
     filter: &RecordFilter,
@@ -226,16 +227,16 @@ fn matched(
 
 /// Adds the matches in `scanned` to those that were found earlier, up to the limits.
 fn select(
-    earlier: Found,
+    earlier: FoundRecords,
     scanned: Chunk,
     filter: &RecordFilter,
     decoder: Option<&PreparedDecoder>,
     limits: &ScanLimits,
     max_time: Duration,
-) -> Found {
+) -> FoundRecords {
     let deadline = Instant::now() + max_time;
     let mut selected_bytes = earlier.memory_bytes();
-    let Found { chunk: mut found, mut decoded, mut undecoded } = earlier;
+    let FoundRecords { chunk: mut found, mut decoded, mut undecoded } = earlier;
     let mut untimed_bytes = 0;
     found.next = scanned.next;
     found.missing.extend(scanned.missing);
@@ -271,7 +272,7 @@ fn select(
         }
         found.records.push(record);
     }
-    Found { chunk: found, decoded, undecoded }
+    FoundRecords { chunk: found, decoded, undecoded }
 }
 
 #[cfg(test)]
@@ -295,7 +296,8 @@ mod tests {
         for (max_time, n_records) in [(Duration::ZERO, 1), (Duration::from_secs(3600), 5)] {
             let records = (0..5).map(record).collect();
             let chunk = Chunk { records, missing: Vec::new(), next: Offset(5) };
-            let chunk = select(Found::default(), chunk, &filter, None, &limits, max_time).chunk;
+            let chunk =
+                select(FoundRecords::default(), chunk, &filter, None, &limits, max_time).chunk;
             assert_eq!((chunk.records.len() as u64, chunk.next.0), (n_records, n_records));
         }
     }

@@ -17,12 +17,12 @@ use std::time::Duration;
 
 pub(crate) use self::finding::Finding;
 pub(crate) use self::producers::{ProducedTopics, Producers};
-pub(crate) use self::scrub_state::{Position, ScrubState};
+pub(crate) use self::scrub_state::{ScrubPosition, ScrubState};
 pub(crate) use self::waits::{DiskWaits, RequestWait, Wait, Waits};
 use crate::locks::Mutex;
 use crate::log::{FileFault, LogName, UnsafeRemoval};
 use crate::security::tls::ServerTls;
-use crate::security::{Guard, ProviderKeys, Stored};
+use crate::security::{Guard, ProviderKeys, UsableAccess};
 use crate::telemetry::{DamageStats, HealthStats, Metrics};
 use crate::wire::v1::{DamagedFile, ServerHealth};
 
@@ -72,7 +72,7 @@ impl Vitals {
     }
 
     fn distrusts_stored_access(&self) -> bool {
-        self.guard.as_ref().is_some_and(|guard| matches!(guard.stored(), Stored::Untrusted))
+        self.guard.as_ref().is_some_and(|guard| matches!(guard.stored(), UsableAccess::Untrusted))
     }
 
     /// The problem of stored users whose names the users file has, too.

@@ -18,7 +18,7 @@ pub(crate) use metrics::{
     TransactionEnd, TransactionStats, WriterStats, standby_metrics,
 };
 pub use metrics::{
-    Appends, Connection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
+    Appends, CountedConnection, DiskFigures, LagFigures, LogFigures, LogMetrics, MethodMetrics,
     PeerFigures, Protocol, RaftFigures, RequestMetrics,
 };
 pub(crate) use traces::{HttpExport, retry_policy};

@@ -12,13 +12,13 @@ use crate::text::time::{format_in_zone, format_rfc3339, local_zone};
 /// A parsed template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Template {
-    parts: Vec<Part>,
+    parts: Vec<TemplatePart>,
     /// Whether each record is followed by a delimiter. It isn't if the template itself ends in one.
     adds_delimiter: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Part {
+enum TemplatePart {
     Text(Vec<u8>),
     Offset,
     Value,
@@ -52,8 +52,8 @@ impl Template {
 
     /// The template for the records of a log, with its name in place of `%n`.
     pub(crate) fn of_log(&self, name: &str) -> Template {
-        let named = |part: &Part| match part {
-            Part::LogName => Part::Text(name.into()),
+        let named = |part: &TemplatePart| match part {
+            TemplatePart::LogName => TemplatePart::Text(name.into()),
             other => other.clone(),
         };
         Template {
@@ -66,7 +66,7 @@ impl Template {
     pub(crate) fn last_byte(&self, delimiter: u8) -> Option<u8> {
         match self.parts.last() {
             _ if self.adds_delimiter => Some(delimiter),
-            Some(Part::Text(text)) => text.last().copied(),
+            Some(TemplatePart::Text(text)) => text.last().copied(),
             _ => None,
         }
     }
@@ -78,30 +78,30 @@ impl Template {
 
     /// Whether the template has a `%p`.
     pub(crate) fn has_position(&self) -> bool {
-        self.parts.contains(&Part::Position)
+        self.parts.contains(&TemplatePart::Position)
     }
 
     /// Whether the template prints the size of the value, but not the value itself.
     pub(crate) fn has_size_without_value(&self) -> bool {
         let has = |part| self.parts.contains(&part);
-        has(Part::Size) && !has(Part::Value) && !has(Part::Base64)
+        has(TemplatePart::Size) && !has(TemplatePart::Value) && !has(TemplatePart::Base64)
     }
 
     fn percent(&mut self, letter: Option<char>) -> Result<(), String> {
         self.parts.push(match letter {
-            Some('o') => Part::Offset,
-            Some('v') => Part::Value,
-            Some('b') => Part::Base64,
-            Some('k') => Part::Key,
-            Some('h') => Part::Headers,
-            Some('t') => Part::Time,
-            Some('l') => Part::LocalTime(
+            Some('o') => TemplatePart::Offset,
+            Some('v') => TemplatePart::Value,
+            Some('b') => TemplatePart::Base64,
+            Some('k') => TemplatePart::Key,
+            Some('h') => TemplatePart::Headers,
+            Some('t') => TemplatePart::Time,
+            Some('l') => TemplatePart::LocalTime(
                 local_zone().map_err(|reason| format!("{reason}: use %t, which prints UTC"))?,
             ),
-            Some('T') => Part::Micros,
-            Some('s') => Part::Size,
-            Some('p') => Part::Position,
-            Some('n') => Part::LogName,
+            Some('T') => TemplatePart::Micros,
+            Some('s') => TemplatePart::Size,
+            Some('p') => TemplatePart::Position,
+            Some('n') => TemplatePart::LogName,
             Some('%') => {
                 self.text(b"%");
                 return Ok(());
@@ -140,8 +140,8 @@ impl Template {
 
     fn text(&mut self, bytes: &[u8]) {
         match self.parts.last_mut() {
-            Some(Part::Text(text)) => text.extend_from_slice(bytes),
-            _ => self.parts.push(Part::Text(bytes.to_vec())),
+            Some(TemplatePart::Text(text)) => text.extend_from_slice(bytes),
+            _ => self.parts.push(TemplatePart::Text(bytes.to_vec())),
         }
     }
 
@@ -164,30 +164,39 @@ impl Template {
         out: &mut impl Write,
     ) -> io::Result<()> {
         for part in &self.parts {
-            part.write(if matches!(part, Part::Key | Part::Value) { shown } else { stored }, out)?;
+            part.write(
+                if matches!(part, TemplatePart::Key | TemplatePart::Value) {
+                    shown
+                } else {
+                    stored
+                },
+                out,
+            )?;
         }
         if self.adds_delimiter { out.write_all(&[delimiter]) } else { Ok(()) }
     }
 }
 
-impl Part {
+impl TemplatePart {
     fn write(&self, record: &RecordRef<'_>, out: &mut impl Write) -> io::Result<()> {
         match self {
-            Part::Text(text) => out.write_all(text),
-            Part::Offset => write!(out, "{}", record.offset),
-            Part::Value => out.write_all(record.value),
-            Part::Base64 => out.write_all(STANDARD.encode(record.value).as_bytes()),
-            Part::Key => out.write_all(record.key.unwrap_or_default()),
-            Part::Headers => write_headers(record, out),
-            Part::Time => write_time(record, format_rfc3339, out),
-            Part::LocalTime(zone) => write_time(record, |micros| format_in_zone(micros, zone), out),
-            Part::Micros => match record.timestamp_us {
+            TemplatePart::Text(text) => out.write_all(text),
+            TemplatePart::Offset => write!(out, "{}", record.offset),
+            TemplatePart::Value => out.write_all(record.value),
+            TemplatePart::Base64 => out.write_all(STANDARD.encode(record.value).as_bytes()),
+            TemplatePart::Key => out.write_all(record.key.unwrap_or_default()),
+            TemplatePart::Headers => write_headers(record, out),
+            TemplatePart::Time => write_time(record, format_rfc3339, out),
+            TemplatePart::LocalTime(zone) => {
+                write_time(record, |micros| format_in_zone(micros, zone), out)
+            }
+            TemplatePart::Micros => match record.timestamp_us {
                 Some(micros) => write!(out, "{micros}"),
                 None => out.write_all(b"-"),
             },
-            Part::Size => write!(out, "{}", record.value.len()),
-            Part::LogName => Ok(()),
-            Part::Position => write!(out, "{}", record.position),
+            TemplatePart::Size => write!(out, "{}", record.value.len()),
+            TemplatePart::LogName => Ok(()),
+            TemplatePart::Position => write!(out, "{}", record.position),
         }
     }
 }

@@ -26,7 +26,7 @@ use hyper::header::{Entry, HeaderName};
 use hyper::{HeaderMap, Request};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use self::frames::{Frames, Reader, TAG_NAME, Tag};
+use self::frames::{BodyReaderState, ConnectionFrames, TAG_NAME, Tag};
 use super::read_deadline::PREFACE_BYTES;
 use crate::locks::Mutex;
 
@@ -39,7 +39,7 @@ pub(crate) struct Coalescer(Arc<Mutex<Connections>>);
 #[derive(Debug, Default)]
 struct Connections {
     n_made: u32,
-    open: Vec<(u32, Weak<Mutex<Frames>>)>,
+    open: Vec<(u32, Weak<Mutex<ConnectionFrames>>)>,
 }
 
 impl Coalescer {
@@ -57,7 +57,7 @@ impl Coalescer {
         let mut connections = self.0.lock();
         let number = connections.n_made;
         connections.n_made = number.wrapping_add(1);
-        let frames = Arc::new(Mutex::new(Frames::new(number, preface_bytes)));
+        let frames = Arc::new(Mutex::new(ConnectionFrames::new(number, preface_bytes)));
         connections.open.retain(|(_, frames)| frames.strong_count() > 0);
         connections.open.push((number, Arc::downgrade(&frames)));
         Coalesced { stream, frames }
@@ -78,7 +78,7 @@ impl Coalescer {
             Some((found?.1.upgrade()?, tag.stream))
         });
         let body = CoalescedBody { body, stream };
-        body.report(Reader::Busy);
+        body.report(BodyReaderState::Busy);
         body
     }
 }
@@ -95,7 +95,7 @@ fn take_tag(headers: &mut HeaderMap) -> Option<Tag> {
 #[derive(Debug)]
 pub(crate) struct Coalesced<S> {
     stream: S,
-    frames: Arc<Mutex<Frames>>,
+    frames: Arc<Mutex<ConnectionFrames>>,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for Coalesced<S> {
@@ -151,11 +151,11 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Coalesced<S> {
 #[derive(Debug, Default)]
 pub(crate) struct CoalescedBody<B> {
     body: B,
-    stream: Option<(Arc<Mutex<Frames>>, u32)>,
+    stream: Option<(Arc<Mutex<ConnectionFrames>>, u32)>,
 }
 
 impl<B> CoalescedBody<B> {
-    fn report(&self, reader: Reader) {
+    fn report(&self, reader: BodyReaderState) {
         if let Some((frames, id)) = &self.stream {
             frames.lock().set_reader(*id, reader);
         }
@@ -172,7 +172,7 @@ impl<B: Body + Unpin> Body for CoalescedBody<B> {
     ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
         let frame = Pin::new(&mut self.body).poll_frame(context);
         if frame.is_pending() {
-            self.report(Reader::Waiting);
+            self.report(BodyReaderState::Waiting);
         }
         frame
     }
@@ -188,7 +188,7 @@ impl<B: Body + Unpin> Body for CoalescedBody<B> {
 
 impl<B> Drop for CoalescedBody<B> {
     fn drop(&mut self) {
-        self.report(Reader::Absent);
+        self.report(BodyReaderState::Absent);
     }
 }
 

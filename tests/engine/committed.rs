@@ -6,7 +6,7 @@ use std::thread;
 use proglog::log::{
     Append, CommitPolicy, Log, LogConfig, LogReader, NewRecord, Offset, SyncPolicy,
 };
-use proglog::testing::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
+use proglog::testing::log::member::{Boundary, EntryId, MemberLog, NewEntry, Payload};
 use proglog::testing::private_methods::*;
 
 use crate::disk::{Call, Disk};
@@ -139,7 +139,7 @@ fn readers_of_a_purged_member_see_no_end_before_the_beginning() {
     let records = [NewRecord::new(&[7; 400])];
     let payload = Payload::Batch { records: &records, expected_offset: None };
     let id = |index| EntryId { index, term: 1 };
-    let entries = (0..10).map(|index| Entry { id: id(index), payload: payload.clone() });
+    let entries = (0..10).map(|index| NewEntry { id: id(index), payload: payload.clone() });
     member.append(&entries.collect::<Vec<_>>()).expect("entries");
     member.purge(id(8)).expect("a purge");
     let reader = LogReader::open(&dir.path()).expect("a reader");

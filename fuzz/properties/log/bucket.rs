@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use crate::log::catalog::ObjectId;
-use crate::log::copies::bucket::{Increment, Key, Manifest, PackReader, Root};
+use crate::log::copies::bucket::{Increment, Manifest, ObjectKey, PackReader, Root};
 use crate::log::fuzzing::catalog::as_item;
 use crate::log::types::Offset;
 
@@ -19,7 +19,7 @@ const ID: ObjectId = ObjectId { cycle: 7, random: 0xabc };
 /// A property doesn't hold.
 pub fn bucket(bytes: &[u8]) {
     if let Some((name, key)) =
-        str::from_utf8(bytes).ok().and_then(|name| Some((name, Key::parse(name)?)))
+        str::from_utf8(bytes).ok().and_then(|name| Some((name, ObjectKey::parse(name)?)))
     {
         assert_eq!(key.to_string(), name);
     }

@@ -6,7 +6,7 @@
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::members::{ClassicSubscription, StoredGroup};
 use crate::log::catalog::tail::replay;
-use crate::log::copies::restore::Chunk;
+use crate::log::copies::restore::VerifiedChunk;
 use crate::log::format::checksum;
 use crate::log::node::replica::{Checkpoint, Command, EntryKind, Round, WalEntry};
 use crate::log::producers::file::SavedTable;
@@ -81,7 +81,7 @@ fn check_round(bytes: &[u8]) {
             check_name(name);
         }
         if let Command::AppendPack(head, frames) = command
-            && let Ok(chunk) = Chunk::new(*head, frames.to_vec())
+            && let Ok(chunk) = VerifiedChunk::new(*head, frames.to_vec())
         {
             assert!(chunk.n_records() + head.n_lost <= head.end.since(head.start));
         }

@@ -3,7 +3,7 @@
 //! The library compiles this file as a module of its log, since the codecs are private to that.
 
 use crate::log::format::checksum;
-use crate::log::format::columns::Part;
+use crate::log::format::columns::ColumnPart;
 use crate::log::format::pack::{
     BlockHeader, BlockKind, MAX_DECODED_BYTES, PackHead, claimed_position,
 };
@@ -29,7 +29,10 @@ fn check_columns(bytes: &[u8]) {
         return;
     };
     let mut data = vec![1, 0, 0, 0, 0];
-    if Part::write(&mut data, values).and_then(|()| Part::write(&mut data, fields)).is_none() {
+    if ColumnPart::write(&mut data, values)
+        .and_then(|()| ColumnPart::write(&mut data, fields))
+        .is_none()
+    {
         return;
     }
     let header = BlockHeader {

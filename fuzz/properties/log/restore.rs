@@ -15,7 +15,7 @@ use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, Extent, LogEntry, LogSettings};
 use crate::log::copies::backup::notes::PromotionPlan;
-use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
+use crate::log::copies::restore::{ChunkHead, RestoredLog, VerifiedChunk};
 use crate::log::format::frame;
 use crate::log::format::message::MessageReader;
 use crate::log::format::pack::split_frame;
@@ -44,7 +44,7 @@ pub fn restore(scratch: &Path, bytes: &[u8]) -> bool {
             [b'F', fields @ ..] => frames.extend(sealed(fields)),
             [b'C', head @ ..] => {
                 let head = MessageReader::new(head).read_all(ChunkHead::read).unwrap_or_default();
-                chunks.extend(Chunk::new(head, mem::take(&mut frames)).ok());
+                chunks.extend(VerifiedChunk::new(head, mem::take(&mut frames)).ok());
             }
             raw => frames.extend_from_slice(raw),
         }
@@ -86,7 +86,7 @@ fn publish(entry: &[u8]) -> Option<()> {
 }
 
 /// Appends the chunks that a leader would accept, and reads their records after a restart. Returns whether it took any.
-fn append(dir: &Path, chunks: Vec<Chunk>) -> bool {
+fn append(dir: &Path, chunks: Vec<VerifiedChunk>) -> bool {
     if dir.exists() {
         fs::remove_dir_all(dir).expect("removed");
     }

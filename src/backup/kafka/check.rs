@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::partition::{CopyState, Partition};
+use super::partition::{CopiedPartition, CopyState};
 use super::transfer::to_stored;
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
@@ -11,7 +11,7 @@ use crate::backup::mismatch;
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, KafkaErrorKind, PartitionRange};
 use crate::log::Offset;
-use crate::log::copies::backup::kafka_copy::{Found, KafkaCopy};
+use crate::log::copies::backup::kafka_copy::{FoundInCopy, KafkaCopy};
 use crate::text::words::offset_range;
 
 /// The search for Kafka's newest record looks at this many offsets first, and then at this many times as many.
@@ -43,7 +43,7 @@ impl Search {
 pub(super) fn check_all(
     session: &Session<'_>,
     client: &KafkaClient,
-    batch: &mut [&mut Partition],
+    batch: &mut [&mut CopiedPartition],
 ) -> Result<(), BackupError> {
     let mut searches = Vec::new();
     for (number, partition) in batch.iter_mut().enumerate() {
@@ -72,7 +72,7 @@ pub(super) fn check_all(
 /// Opens the copy, and begins a search among the offsets that it has in common with Kafka.
 fn inspect(
     session: &Session<'_>,
-    partition: &mut Partition,
+    partition: &mut CopiedPartition,
     number: usize,
 ) -> Result<Search, BackupError> {
     let mut copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
@@ -80,7 +80,7 @@ fn inspect(
     let lost_start = copy.lost_start();
     let needed_bytes = copy.size_from(partition.log_start());
     let last = Offset(copy.offsets().end.0.saturating_sub(1));
-    let expects_gap = !matches!(copy.find(last), Ok(Found::Record(_)));
+    let expects_gap = !matches!(copy.find(last), Ok(FoundInCopy::Record(_)));
     let offsets = session.own(copy.finish())?;
     partition.copy = Some(CopyState {
         offsets: offsets.clone(),
@@ -99,7 +99,7 @@ fn inspect(
 /// Warns of a lost end, which the pass copies again. With `--accept-loss`, gives up a lost start.
 fn admit_lost_segments(
     session: &Session<'_>,
-    partition: &Partition,
+    partition: &CopiedPartition,
     copy: &mut KafkaCopy,
 ) -> Result<(), BackupError> {
     let log = &partition.entry.name;
@@ -123,7 +123,7 @@ fn admit_lost_segments(
 /// Reads the next window of each search from Kafka.
 fn read_windows(
     client: &KafkaClient,
-    batch: &mut [&mut Partition],
+    batch: &mut [&mut CopiedPartition],
     searches: &mut [Search],
     width: u64,
 ) -> Result<(), BackupError> {
@@ -162,14 +162,14 @@ fn read_windows(
 
 fn compare(
     session: &Session<'_>,
-    partition: &mut Partition,
+    partition: &mut CopiedPartition,
     offset: Offset,
     digest: u64,
 ) -> Result<(), BackupError> {
     let copy = session.own(session.backup.open_kafka_copy(&partition.entry))?;
     let found = session.own(copy.find(offset))?;
-    partition.report.is_uncompared |= found == Found::Unknown;
-    if found == Found::Record(digest) || found == Found::Unknown {
+    partition.report.is_uncompared |= found == FoundInCopy::Unknown;
+    if found == FoundInCopy::Record(digest) || found == FoundInCopy::Unknown {
         return Ok(());
     }
     Err(mismatch::other_record_in_kafka(&partition.entry.name, &partition.copied(), offset))

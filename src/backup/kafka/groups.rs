@@ -20,7 +20,7 @@ use crate::text::words::named;
 const RENEW_AFTER_US: u64 = 3_600_000_000;
 
 /// The offsets that Kafka has reported.
-struct Offsets<'a> {
+struct ReportedOffsets<'a> {
     /// The groups and their offsets, by topic and partition.
     by_partition: BTreeMap<(&'a str, u32), Vec<(&'a str, &'a CommittedOffset)>>,
     /// Whether each group that Kafka has reported could be read.
@@ -45,7 +45,7 @@ pub(super) fn with_offsets(
     catalog: &Catalog,
     notes: &mut Notes,
 ) -> Result<Vec<LogEntry>, BackupError> {
-    let offsets = Offsets::of(groups, now_us());
+    let offsets = ReportedOffsets::of(groups, now_us());
     let logs = Vec::from_iter(logs.into_iter().map(|(log, end)| offsets.apply(&log, end, notes)));
     catalog.check_room_for(&logs).map_err(KafkaCopyError::TooManyOffsets)?;
     Ok(logs)
@@ -104,8 +104,8 @@ pub(super) fn unreadable(groups: &str, error: &KafkaError) -> BackupError {
     KafkaCopyError::UnreadableGroups { groups: groups.to_owned(), cause: error.clone() }.into()
 }
 
-impl<'a> Offsets<'a> {
-    fn of(groups: &'a Groups, now_us: u64) -> Offsets<'a> {
+impl<'a> ReportedOffsets<'a> {
+    fn of(groups: &'a Groups, now_us: u64) -> ReportedOffsets<'a> {
         let mut by_partition = BTreeMap::<_, Vec<_>>::new();
         for group in groups.groups.iter().filter(|group| group.error.is_none()) {
             for offset in &group.offsets {
@@ -115,7 +115,12 @@ impl<'a> Offsets<'a> {
         }
         let is_readable = groups.groups.iter().map(|group| (&*group.name, group.error.is_none()));
         let is_list_complete = groups.maybe_hidden.is_none();
-        Offsets { by_partition, is_readable: is_readable.collect(), is_list_complete, now_us }
+        ReportedOffsets {
+            by_partition,
+            is_readable: is_readable.collect(),
+            is_list_complete,
+            now_us,
+        }
     }
 
     /// Whether Kafka has reported all offsets of this group, which may be none.

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::panic::resume_unwind;
 use std::thread;
 
-use super::partition::Partition;
+use super::partition::CopiedPartition;
 use crate::backup::error::BackupError;
 use crate::backup::observer::Stop;
 use crate::client::kafka::{KafkaClient, KafkaConfig};
@@ -46,8 +46,8 @@ impl Lanes {
     /// Calls `work` for batches of the partitions, the largest partitions first. After a failure, no batch is begun.
     pub(super) fn run(
         &self,
-        mut partitions: Vec<&mut Partition>,
-        work: impl Fn(&KafkaClient, &mut [&mut Partition]) -> Result<(), BackupError> + Sync,
+        mut partitions: Vec<&mut CopiedPartition>,
+        work: impl Fn(&KafkaClient, &mut [&mut CopiedPartition]) -> Result<(), BackupError> + Sync,
     ) -> Result<(), BackupError> {
         partitions.sort_by_key(|partition| Reverse(partition.n_missing()));
         let n_helpers = partitions.len().saturating_sub(1);
@@ -80,9 +80,9 @@ impl Lanes {
 }
 
 /// How many of these partitions the next batch takes.
-fn batch_len(partitions: &[&mut Partition]) -> usize {
+fn batch_len(partitions: &[&mut CopiedPartition]) -> usize {
     let mut n_offsets = 0_u64;
-    let fits = |partition: &&&mut Partition| {
+    let fits = |partition: &&&mut CopiedPartition| {
         let has_room = n_offsets < MAX_BATCH_OFFSETS;
         n_offsets = n_offsets.saturating_add(partition.n_missing());
         has_room

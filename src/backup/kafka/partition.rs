@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::path::Path;
 
 use crate::backup::error::kafka::KafkaCopyError;
-use crate::backup::error::{BackupError, Lack};
+use crate::backup::error::{BackupError, LossCause};
 use crate::backup::mismatch;
 use crate::backup::outcome::Copied;
-use crate::client::kafka::{Offsets, PartitionId, PartitionRange};
-use crate::log::copies::backup::notes::Progress;
+use crate::client::kafka::{PartitionBounds, PartitionId, PartitionRange};
+use crate::log::copies::backup::notes::PartitionProgress;
 use crate::log::{BatchCodec, LogEntry, LogSettings, Offset};
 
 /// What a run remembers about a copy, so that a pass needn't open the logs that have no new records.
@@ -28,17 +28,17 @@ pub(super) struct CopyState {
     pub(super) leader_epoch: i32,
 }
 
-pub(super) struct Partition {
+pub(super) struct CopiedPartition {
     pub(super) id: PartitionId,
     pub(super) topic_id: Option<u128>,
     /// The log of the copy, with the settings that the topic has now.
     pub(super) entry: LogEntry,
     /// Kafka's bounds, and a time before they were requested.
-    pub(super) source: Offsets,
+    pub(super) source: PartitionBounds,
     pub(super) source_us: u64,
     /// `None` until the copy has been opened.
     pub(super) copy: Option<CopyState>,
-    pub(super) progress: Progress,
+    pub(super) progress: PartitionProgress,
     /// Whether the copy is continued from an earlier run or after a failure. A new leader alone doesn't count.
     pub(super) is_resumed: bool,
     /// Whether the copy had no offsets when this pass began to write it.
@@ -55,15 +55,15 @@ pub(super) struct Partition {
     pub(super) failure: Option<BackupError>,
 }
 
-impl Partition {
-    pub(super) fn new(id: PartitionId, topic_id: Option<u128>, entry: LogEntry) -> Partition {
-        Partition {
+impl CopiedPartition {
+    pub(super) fn new(id: PartitionId, topic_id: Option<u128>, entry: LogEntry) -> CopiedPartition {
+        CopiedPartition {
             id,
             topic_id,
-            source: Offsets::default(),
+            source: PartitionBounds::default(),
             source_us: 0,
             copy: None,
-            progress: Progress::default(),
+            progress: PartitionProgress::default(),
             is_resumed: true,
             is_fresh: false,
             is_due: true,
@@ -196,8 +196,11 @@ impl Partition {
     pub(super) fn find_lost_start(&self, backup: &Path) -> Option<BackupError> {
         let lost = self.copy.as_ref()?.lost_start.clone()?;
         let in_kafka = lost.start.max(self.log_start())..lost.end;
-        let (offsets, lack) =
-            if in_kafka.is_empty() { (lost, Lack::Start) } else { (in_kafka, Lack::StartInSource) };
+        let (offsets, lack) = if in_kafka.is_empty() {
+            (lost, LossCause::Start)
+        } else {
+            (in_kafka, LossCause::StartInSource)
+        };
         let log = self.entry.name.clone();
         Some(BackupError::LacksRecords { log, offsets, lack, backup: backup.to_owned() })
     }
@@ -230,14 +233,15 @@ mod tests {
     use super::*;
 
     /// A compacted partition that keeps delete markers for 100 µs. Its copy has reached the end 10 at the time 1,000.
-    fn compacted() -> Partition {
+    fn compacted() -> CopiedPartition {
         let mut entry = LogEntry::default();
         entry.settings.compact = true;
         entry.settings.retain_deletes = Some(Duration::from_micros(100));
         let mut partition =
-            Partition::new(PartitionId { topic: "a".to_owned(), partition: 0 }, None, entry);
+            CopiedPartition::new(PartitionId { topic: "a".to_owned(), partition: 0 }, None, entry);
         partition.copy = Some(CopyState { offsets: Offset(0)..Offset(10), ..CopyState::default() });
-        partition.source = Offsets { last_stable: 20, high_watermark: 20, ..Offsets::default() };
+        partition.source =
+            PartitionBounds { last_stable: 20, high_watermark: 20, ..PartitionBounds::default() };
         partition.source_us = 1_000;
         partition.note_end();
         partition

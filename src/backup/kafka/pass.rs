@@ -11,10 +11,10 @@ use std::path::Path;
 
 use super::lanes::Lanes;
 use super::notes::Notes;
-use super::partition::{CopyState, Partition};
+use super::partition::{CopiedPartition, CopyState};
 use super::removed::OldLogs;
 use super::settings::{CopyFacts, translate};
-use super::source::{Listing, SourceCluster, SourceTopic};
+use super::source::{SourceCluster, SourceTopic, TopicListing};
 use super::summary::Comparison;
 use super::{check, groups, transfer};
 use crate::backup::error::BackupError;
@@ -23,7 +23,7 @@ use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, PartitionId};
 use crate::error::StableCode;
-use crate::log::copies::backup::notes::{KafkaSource, Progress};
+use crate::log::copies::backup::notes::{KafkaSource, PartitionProgress};
 use crate::log::node::replica::MAX_FRAME_BYTES;
 use crate::log::{Catalog, Cursor, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName, Offset};
 use crate::text::time::now_us;
@@ -145,7 +145,7 @@ impl<'a> KafkaPass<'a> {
 
     /// Marks the topics as finished that have all their records and their groups' offsets, and notes where Kafka's
     /// partitions begin.
-    fn note_copied_topics(&self, partitions: &[Partition]) -> Result<(), BackupError> {
+    fn note_copied_topics(&self, partitions: &[CopiedPartition]) -> Result<(), BackupError> {
         let session = self.session;
         for of_topic in partitions.chunk_by(|one, next| one.id.topic == next.id.topic) {
             if self.source.groups_error.is_none() && of_topic.iter().all(|it| it.failure.is_none())
@@ -162,7 +162,11 @@ impl<'a> KafkaPass<'a> {
 
     /// Handles the copies of topics that were created again. A topic whose name stays taken counts as failed.
     /// The whole pass fails, before it has written anything, if a server has used the backup.
-    fn make_way(&self, listing: &mut Listing, outcome: &mut Outcome) -> Result<(), BackupError> {
+    fn make_way(
+        &self,
+        listing: &mut TopicListing,
+        outcome: &mut Outcome,
+    ) -> Result<(), BackupError> {
         let session = &self.session;
         let catalog = &session.own(session.backup.catalog())?;
         let old = OldLogs { session, catalog, saved: &self.saved };
@@ -185,7 +189,7 @@ impl<'a> KafkaPass<'a> {
         Ok(())
     }
 
-    fn partitions_of(&self, source: &SourceTopic, catalog: &Catalog) -> Vec<Partition> {
+    fn partitions_of(&self, source: &SourceTopic, catalog: &Catalog) -> Vec<CopiedPartition> {
         let SourceTopic { name, topic, settings } = source;
         let old = catalog.get(name).ok();
         let (settings, definition) =
@@ -197,7 +201,7 @@ impl<'a> KafkaPass<'a> {
                 entry.definition = definition.clone();
             }
             let id = PartitionId { topic: topic.name.clone(), partition: number };
-            let mut partition = Partition::new(id, topic.id, entry);
+            let mut partition = CopiedPartition::new(id, topic.id, entry);
             if let Ok(own) = catalog.get(&partition.entry.name) {
                 partition.copy = self.copies.get(&own.id).map(|(_, copy)| copy.clone());
                 partition.is_resumed = !partition.copy.as_ref().is_some_and(|it| it.is_checked);
@@ -209,7 +213,7 @@ impl<'a> KafkaPass<'a> {
     }
 
     /// Keeps what the next pass has to know about a partition.
-    fn remember(&mut self, partition: &Partition) {
+    fn remember(&mut self, partition: &CopiedPartition) {
         let LogEntry { id, name, .. } = &partition.entry;
         self.saved.logs.insert(*id, partition.progress);
         if partition.largest_frame_bytes > MAX_FRAME_BYTES {
@@ -241,8 +245,8 @@ impl<'a> KafkaPass<'a> {
     /// Stores the settings, and the groups' offsets if they were read in this pass.
     fn update_catalog(
         &mut self,
-        listing: &Listing,
-        partitions: &[Partition],
+        listing: &TopicListing,
+        partitions: &[CopiedPartition],
     ) -> Result<(), BackupError> {
         let session = self.session;
         let catalog = session.own(session.backup.catalog())?;
@@ -281,11 +285,11 @@ impl<'a> KafkaPass<'a> {
     fn entries_of(
         &mut self,
         source: &SourceTopic,
-        partitions: &[Partition],
+        partitions: &[CopiedPartition],
         catalog: &Catalog,
     ) -> Vec<LogEntry> {
         let is_mismatch =
-            |it: &Partition| it.failure.as_ref().is_some_and(BackupError::is_mismatch);
+            |it: &CopiedPartition| it.failure.as_ref().is_some_and(BackupError::is_mismatch);
         if partitions.iter().any(|partition| partition.copy.is_none() || is_mismatch(partition)) {
             return Vec::new();
         }
@@ -296,7 +300,7 @@ impl<'a> KafkaPass<'a> {
         let old = catalog.get(&source.name).ok();
         let (settings, definition) =
             translate(&source.topic, &source.settings, facts, old, &mut self.notes);
-        let entry = |partition: &Partition| {
+        let entry = |partition: &CopiedPartition| {
             let mut entry = catalog.get(&partition.entry.name).ok()?.clone();
             entry.settings = settings;
             if partition.id.partition == 0 {
@@ -308,7 +312,11 @@ impl<'a> KafkaPass<'a> {
     }
 
     /// Prunes deleted topics, reports the topics and groups that couldn't be read, and marks a first copy as complete.
-    fn finish(&mut self, mut listing: Listing, outcome: &mut Outcome) -> Result<(), BackupError> {
+    fn finish(
+        &mut self,
+        mut listing: TopicListing,
+        outcome: &mut Outcome,
+    ) -> Result<(), BackupError> {
         let session = &self.session;
         let failed = std::mem::take(&mut listing.failed);
         let failed_names = Vec::from_iter(failed.iter().map(|(name, _)| name.clone()));
@@ -355,11 +363,11 @@ impl<'a> KafkaPass<'a> {
 }
 
 /// Adds the partitions to the outcome. Failures of one kind in one topic are reported as one.
-fn report(partitions: Vec<Partition>, backup: &Path, outcome: &mut Outcome) {
+fn report(partitions: Vec<CopiedPartition>, backup: &Path, outcome: &mut Outcome) {
     let mut failures = BTreeMap::new();
     for partition in partitions {
         let lost_start = partition.find_lost_start(backup);
-        let Partition { entry, copy, report, failure, .. } = partition;
+        let CopiedPartition { entry, copy, report, failure, .. } = partition;
         outcome.may_recover |= failure.is_none();
         outcome.logs.extend(copy.map(|copy| Copied { offsets: Some(copy.offsets), ..report }));
         let Some(failure) = failure.or(lost_start) else { continue };
@@ -380,14 +388,14 @@ fn report(partitions: Vec<Partition>, backup: &Path, outcome: &mut Outcome) {
 /// they wait.
 const MAX_FRUITLESS_ATTEMPTS: usize = 5;
 
-fn due(partitions: &mut [Partition]) -> Vec<&mut Partition> {
+fn due(partitions: &mut [CopiedPartition]) -> Vec<&mut CopiedPartition> {
     partitions.iter_mut().filter(|partition| partition.is_due).collect()
 }
 
 /// Calls `attempt` with its number until no partition is due. If that doesn't happen, the remaining ones fail.
 fn repeat(
-    partitions: &mut [Partition],
-    mut attempt: impl FnMut(usize, &mut [Partition]) -> Result<(), BackupError>,
+    partitions: &mut [CopiedPartition],
+    mut attempt: impl FnMut(usize, &mut [CopiedPartition]) -> Result<(), BackupError>,
 ) -> Result<(), BackupError> {
     let mut n_fruitless = 0;
     for number in 0.. {
@@ -414,7 +422,7 @@ impl KafkaPass<'_> {
     /// Copies the partitions, and syncs them. Returns an error only for a failure that concerns all logs.
     fn copy_partitions(
         &mut self,
-        partitions: &mut [Partition],
+        partitions: &mut [CopiedPartition],
         catalog: &Catalog,
         is_first: bool,
     ) -> Result<(), BackupError> {
@@ -446,13 +454,13 @@ impl KafkaPass<'_> {
     }
 
     /// Compares with Kafka the copies that haven't been compared with their partitions' present leaders.
-    fn check(&self, mut partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+    fn check(&self, mut partitions: Vec<&mut CopiedPartition>) -> Result<(), BackupError> {
         let session = self.session;
         partitions.retain(|partition| !partition.is_checked());
         self.lanes.run(partitions, |client, batch| check::check_all(&session, client, batch))
     }
 
-    fn read_bounds(&self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+    fn read_bounds(&self, partitions: Vec<&mut CopiedPartition>) -> Result<(), BackupError> {
         if partitions.is_empty() {
             return Ok(());
         }
@@ -472,13 +480,16 @@ impl KafkaPass<'_> {
 
     /// Creates empty logs at Kafka's log start offsets. A partition whose bounds aren't known gets one, too, so that
     /// its topic has no hole.
-    fn create(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+    fn create(&mut self, partitions: Vec<&mut CopiedPartition>) -> Result<(), BackupError> {
         if partitions.is_empty() {
             return Ok(());
         }
         let mut logs: Vec<(LogEntry, Offset)> = Vec::new();
         for partition in partitions {
-            partition.progress = Progress { max_end: partition.log_start(), ..Progress::default() };
+            partition.progress = PartitionProgress {
+                max_end: partition.log_start(),
+                ..PartitionProgress::default()
+            };
             self.saved.logs.insert(partition.entry.id, partition.progress);
             logs.push((partition.entry.clone(), partition.log_start()));
         }
@@ -486,7 +497,7 @@ impl KafkaPass<'_> {
         self.session.own(self.session.backup.create_all(&logs))
     }
 
-    fn copy_once(&mut self, partitions: Vec<&mut Partition>) -> Result<(), BackupError> {
+    fn copy_once(&mut self, partitions: Vec<&mut CopiedPartition>) -> Result<(), BackupError> {
         let session = self.session;
         let mut busy = Vec::new();
         for partition in self.admit(partitions)? {
@@ -515,8 +526,8 @@ impl KafkaPass<'_> {
     /// Returns the partitions whose copies can be continued from Kafka's bounds, and fails the others.
     fn admit<'p>(
         &mut self,
-        partitions: Vec<&'p mut Partition>,
-    ) -> Result<Vec<&'p mut Partition>, BackupError> {
+        partitions: Vec<&'p mut CopiedPartition>,
+    ) -> Result<Vec<&'p mut CopiedPartition>, BackupError> {
         let mut admitted = Vec::new();
         let mut stale = Vec::new();
         for partition in partitions {
@@ -537,7 +548,7 @@ impl KafkaPass<'_> {
     }
 
     /// Whether the copy may have keys whose delete markers it would never get. Fails unless that loss is accepted.
-    fn is_stale(&self, partition: &Partition) -> Result<bool, BackupError> {
+    fn is_stale(&self, partition: &CopiedPartition) -> Result<bool, BackupError> {
         partition.check_end()?;
         let Some(loss) = partition.find_loss(now_us()) else { return Ok(false) };
         if !self.session.options.accepts_loss {
@@ -547,7 +558,7 @@ impl KafkaPass<'_> {
     }
 
     /// Replaces the stale copies of one topic's partitions with empty logs.
-    fn discard(&mut self, partitions: &mut [&mut Partition]) -> Result<(), BackupError> {
+    fn discard(&mut self, partitions: &mut [&mut CopiedPartition]) -> Result<(), BackupError> {
         self.unfinished.discard(&self.session, partitions)?;
         for partition in partitions.iter_mut() {
             let start = partition.log_start();
@@ -595,7 +606,7 @@ impl Unfinished {
     pub(super) fn discard(
         &mut self,
         session: &Session<'_>,
-        partitions: &mut [&mut Partition],
+        partitions: &mut [&mut CopiedPartition],
     ) -> Result<(), BackupError> {
         self.add(session, partitions.iter().map(|it| it.entry.name.clone()).collect())?;
         let catalog = session.own(session.backup.catalog())?;
@@ -619,7 +630,7 @@ impl Unfinished {
     fn restore_cursors(
         &mut self,
         session: &Session<'_>,
-        partitions: &[Partition],
+        partitions: &[CopiedPartition],
     ) -> Result<(), BackupError> {
         let mut entries = Vec::new();
         for partition in partitions.iter().filter(|partition| partition.failure.is_none()) {
@@ -640,7 +651,7 @@ impl Unfinished {
     pub(super) fn finish(
         &mut self,
         session: &Session<'_>,
-        partitions: &[Partition],
+        partitions: &[CopiedPartition],
     ) -> Result<(), BackupError> {
         for partition in partitions.iter().filter(|partition| partition.failure.is_none()) {
             self.logs.remove(&partition.entry.name);
@@ -661,7 +672,7 @@ mod tests {
     fn attempts_go_on_while_they_finish_partitions_and_then_the_rest_fails() {
         let new = |partition: u32| {
             let id = PartitionId { topic: "a".to_owned(), partition };
-            Partition::new(id, None, LogEntry::default())
+            CopiedPartition::new(id, None, LogEntry::default())
         };
         let mut partitions = Vec::from_iter((0..21).map(new));
         let repeated = repeat(&mut partitions, |attempt, partitions| {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notes::Notes;
-use crate::client::kafka::{Setting, SettingSource, Topic};
+use crate::client::kafka::{KafkaSetting, KafkaTopic, SettingSource};
 use crate::log::{
     BatchCodec, DEFAULT_MAX_RECORD_BYTES, Definition, LogEntry, LogSettings, TimeRules,
 };
@@ -50,8 +50,8 @@ struct Values<'a> {
 
 /// Returns the settings for all of a topic's logs, and the definition for its first. `old` is that log so far.
 pub(super) fn translate(
-    topic: &Topic,
-    given: &[Setting],
+    topic: &KafkaTopic,
+    given: &[KafkaSetting],
     facts: CopyFacts,
     old: Option<&LogEntry>,
     notes: &mut Notes,
@@ -106,7 +106,7 @@ const fn with_headroom(n_bytes: u64) -> u64 {
 }
 
 impl<'a> Values<'a> {
-    fn of(topic: &'a str, given: &'a [Setting], notes: &'a mut Notes) -> Values<'a> {
+    fn of(topic: &'a str, given: &'a [KafkaSetting], notes: &'a mut Notes) -> Values<'a> {
         let given =
             given.iter().filter_map(|it| Some((&*it.name, it.value.as_deref()?, it.source)));
         let is_compacted =

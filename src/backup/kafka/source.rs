@@ -10,7 +10,7 @@ use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::observer::Observer;
 use crate::backup::session::Options;
 use crate::client::kafka::{
-    Cluster, Groups, KafkaClient, KafkaError, KafkaErrorKind, Setting, Topic,
+    Cluster, Groups, KafkaClient, KafkaError, KafkaErrorKind, KafkaSetting, KafkaTopic,
 };
 use crate::log::{Catalog, LogId, LogName};
 
@@ -30,7 +30,7 @@ pub(crate) struct SourceCluster<'a> {
     options: &'a Options,
     /// The id that the cluster had at the start of the run; empty if it tells none.
     pub(super) cluster_id: String,
-    settings: BTreeMap<TopicKey, Result<Arc<[Setting]>, KafkaError>>,
+    settings: BTreeMap<TopicKey, Result<Arc<[KafkaSetting]>, KafkaError>>,
     pub(super) groups: Groups,
     /// Why the last refresh has got no groups at all.
     pub(super) groups_error: Option<KafkaError>,
@@ -40,7 +40,7 @@ pub(crate) struct SourceCluster<'a> {
 
 /// The topics of one pass.
 #[derive(Default)]
-pub(super) struct Listing {
+pub(super) struct TopicListing {
     pub(super) cluster_id: String,
     /// The selected topics that can be copied.
     pub(super) topics: Vec<SourceTopic>,
@@ -54,8 +54,8 @@ pub(super) struct Listing {
 
 pub(super) struct SourceTopic {
     pub(super) name: LogName,
-    pub(super) topic: Topic,
-    pub(super) settings: Arc<[Setting]>,
+    pub(super) topic: KafkaTopic,
+    pub(super) settings: Arc<[KafkaSetting]>,
 }
 
 impl SourceTopic {
@@ -106,11 +106,11 @@ impl<'a> SourceCluster<'a> {
 
     /// Lists the topics. The groups are read here, before the ends of the partitions, so that no group's offset lies
     /// beyond the copy. `copy` is the catalog of the copy so far.
-    pub(super) fn list(&mut self, copy: &Catalog) -> Result<Listing, BackupError> {
+    pub(super) fn list(&mut self, copy: &Catalog) -> Result<TopicListing, BackupError> {
         let cluster = self.client.metadata()?;
         let is_refreshed = self.refreshed_at.is_none_or(|at| at.elapsed() >= self.refresh_interval);
         let cluster_id = cluster.id.clone().unwrap_or_default();
-        let mut listing = Listing { cluster_id, is_refreshed, ..Listing::default() };
+        let mut listing = TopicListing { cluster_id, is_refreshed, ..TopicListing::default() };
         if self.options.only.is_none() {
             let unnamed = cluster.topics.iter().find(|topic| name_of(topic).is_none());
             listing.bad_name = unnamed.map(|topic| bad_name(&topic.name));
@@ -155,7 +155,7 @@ impl<'a> SourceCluster<'a> {
     }
 
     /// The topics to copy. Fails if `--log` names a topic that isn't among them.
-    fn select(&self, cluster: Cluster) -> Result<Vec<(LogName, Topic)>, BackupError> {
+    fn select(&self, cluster: Cluster) -> Result<Vec<(LogName, KafkaTopic)>, BackupError> {
         let named = cluster.topics.into_iter().filter_map(|it| Some((name_of(&it)?, it)));
         let selected = Vec::from_iter(
             named.filter(|(name, it)| !it.is_internal && self.options.selects(name)),
@@ -175,7 +175,7 @@ impl<'a> SourceCluster<'a> {
     /// Reads the settings that aren't known yet.
     fn read_settings<'t>(
         &mut self,
-        topics: impl Iterator<Item = &'t Topic>,
+        topics: impl Iterator<Item = &'t KafkaTopic>,
     ) -> Result<(), BackupError> {
         let keys = topics.filter(|topic| topic.error.is_none()).map(|it| (it.name.clone(), it.id));
         let unknown = Vec::from_iter(keys.filter(|key| !self.settings.contains_key(key)));
@@ -189,7 +189,7 @@ impl<'a> SourceCluster<'a> {
     }
 }
 
-fn name_of(topic: &Topic) -> Option<LogName> {
+fn name_of(topic: &KafkaTopic) -> Option<LogName> {
     LogName::parse_topic(&topic.name).ok().filter(|name| !name.is_default())
 }
 

@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use super::groups::copied_names;
 use crate::client::kafka::{
-    Group, KafkaClient, KafkaError, KafkaErrorKind, Offsets, PartitionId, Topic,
+    Group, KafkaClient, KafkaError, KafkaErrorKind, KafkaTopic, PartitionBounds, PartitionId,
 };
 use crate::log::{Catalog, LogName, Offset};
 
@@ -28,7 +28,7 @@ pub(crate) struct ComparedTopic {
 
 pub(crate) struct ComparedPartition {
     log: LogName,
-    pub(crate) source: Offsets,
+    pub(crate) source: PartitionBounds,
     /// `None` if the partition wasn't copied.
     pub(crate) copy: Option<Range<Offset>>,
 }
@@ -104,10 +104,10 @@ impl Comparison {
 /// hides them, so their copies may be out of date.
 fn hidden_topics(
     client: &KafkaClient,
-    listed: &[Topic],
+    listed: &[KafkaTopic],
     selects: &dyn Fn(&LogName) -> bool,
     catalog: &Catalog,
-) -> Result<Vec<Topic>, KafkaError> {
+) -> Result<Vec<KafkaTopic>, KafkaError> {
     let copies = catalog.logs().filter(|log| !log.name.is_default() && selects(&log.name));
     let mut unlisted = BTreeSet::from_iter(copies.map(|log| log.name.topic().to_owned()));
     for topic in listed {
@@ -124,7 +124,7 @@ fn hidden_topics(
 }
 
 /// The logs of a topic's partitions. A topic that can't be read has only the first, which stands for the topic.
-fn logs_of(topic: &Topic) -> impl Iterator<Item = LogName> {
+fn logs_of(topic: &KafkaTopic) -> impl Iterator<Item = LogName> {
     let first = LogName::new(&topic.name).ok();
     let numbers = 0..topic.n_partitions.max(1).cast_signed();
     numbers.filter_map(move |number| first.as_ref()?.partition(number))
@@ -132,7 +132,7 @@ fn logs_of(topic: &Topic) -> impl Iterator<Item = LogName> {
 
 fn compare_topics(
     client: &KafkaClient,
-    logs: Vec<(&Topic, LogName)>,
+    logs: Vec<(&KafkaTopic, LogName)>,
     copied: &BTreeMap<LogName, Range<Offset>>,
 ) -> Result<BTreeMap<String, ComparedTopic>, KafkaError> {
     let mut topics = BTreeMap::<_, ComparedTopic>::new();
@@ -187,7 +187,7 @@ impl ComparedTopic {
 impl ComparedGroup {
     /// Adds a partition in which the group has committed an offset. `cursor` is that offset in the copy.
     fn add(&mut self, partition: &ComparedPartition, committed: u64, cursor: Option<Offset>) {
-        let Offsets { log_start, high_watermark, .. } = partition.source;
+        let PartitionBounds { log_start, high_watermark, .. } = partition.source;
         let source_lag = high_watermark.saturating_sub(committed.max(log_start));
         self.source_lag = self.source_lag.saturating_add(source_lag);
         let copy = partition.copy.clone().unwrap_or_default();

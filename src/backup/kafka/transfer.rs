@@ -1,12 +1,12 @@
 //! Copies the new records of partitions that were checked. The client fetches and decompresses on a thread of its own,
 //! while this thread encodes, compresses and writes.
 
-use super::partition::{CopyState, Partition};
+use super::partition::{CopiedPartition, CopyState};
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::session::Session;
 use crate::client::kafka::{
-    Chunk, Chunks, ConsumedBatch, ConsumedRecord, KafkaClient, KafkaError, KafkaErrorKind,
+    Chunks, ConsumedBatch, ConsumedRecord, KafkaChunk, KafkaClient, KafkaError, KafkaErrorKind,
     PartitionRange,
 };
 use crate::log::Offset;
@@ -26,7 +26,7 @@ pub(super) fn to_stored(
 pub(super) fn transfer_all(
     session: &Session<'_>,
     client: &KafkaClient,
-    batch: &mut [&mut Partition],
+    batch: &mut [&mut CopiedPartition],
 ) -> Result<(), BackupError> {
     let requested_us = now_us();
     // A newer leader may have other records than the one with which the copy was compared.
@@ -58,7 +58,7 @@ pub(super) fn transfer_all(
 /// The copying of one partition.
 struct Transfer<'a> {
     session: &'a Session<'a>,
-    partition: &'a mut Partition,
+    partition: &'a mut CopiedPartition,
     copy: KafkaCopy,
 }
 
@@ -67,7 +67,7 @@ impl Transfer<'_> {
     /// partition, and only a signal or a failure of the backup's files is returned.
     fn write_all(
         &mut self,
-        mut chunk: Result<Chunk, KafkaError>,
+        mut chunk: Result<KafkaChunk, KafkaError>,
         chunks: &mut Chunks<'_>,
     ) -> Result<(), BackupError> {
         let end = self.partition.missing().end;
@@ -121,7 +121,7 @@ impl Transfer<'_> {
         self.session.own(self.copy.mark_lost(end))
     }
 
-    fn write(&mut self, chunk: &Chunk) -> Result<(), BackupError> {
+    fn write(&mut self, chunk: &KafkaChunk) -> Result<(), BackupError> {
         let start = self.copy.offsets().end;
         if chunk.has_removed && !self.admit_compacted(chunk) {
             return Ok(());
@@ -167,7 +167,7 @@ impl Transfer<'_> {
     }
 
     /// Handles a chunk from which compaction has removed records. Returns whether it may be written.
-    fn admit_compacted(&mut self, chunk: &Chunk) -> bool {
+    fn admit_compacted(&mut self, chunk: &KafkaChunk) -> bool {
         let partition = &mut *self.partition;
         if !self.copy.offsets().is_empty() && partition.is_late(now_us()) {
             let unread = self.copy.offsets().end..partition.missing().end;

@@ -231,7 +231,7 @@ const MAX_TAIL_BYTES: usize = 64 << 20;
 
 /// The keys at the end of a backup, after the newest record that it has in common with its source.
 #[derive(Default)]
-struct Tail {
+struct TailKeys {
     start: Offset,
     hasher: RandomState,
     /// The newest record of each key, by the key's hash.
@@ -247,7 +247,7 @@ struct Newest {
     is_matched: bool,
 }
 
-impl Tail {
+impl TailKeys {
     /// A record without a key is never removed, so its offset stands in for the key.
     fn hash(&self, record: &RecordRef<'_>) -> u64 {
         self.hasher.hash_one(record.key.ok_or(record.offset.0))
@@ -380,7 +380,7 @@ impl BackupPass<'_> {
         &self,
         log: &LogEntry,
         copy: &LogCopy,
-        mut tail: Tail,
+        mut tail: TailKeys,
         outcomes: &SourceOutcomes,
     ) -> Result<Compared, BackupError> {
         let copied = copy.offsets();
@@ -469,8 +469,8 @@ fn read_tail(
     copy: &LogCopy,
     range: Range<Offset>,
     outcomes: &SourceOutcomes,
-) -> Result<Option<Tail>, LogError> {
-    let mut tail = Tail { start: range.end, ..Tail::default() };
+) -> Result<Option<TailKeys>, LogError> {
+    let mut tail = TailKeys { start: range.end, ..TailKeys::default() };
     let mut n_bytes = 0;
     'windows: for window in windows(range) {
         let mut keys = HashMap::new();

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use super::{BackupPass, Checked, Finished, Warning};
-use crate::backup::error::{BackupError, Lack};
+use crate::backup::error::{BackupError, LossCause};
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::source::SourceBounds;
 use crate::error::StableCode;
@@ -24,7 +24,7 @@ impl BackupPass<'_> {
     ) -> Result<(), BackupError> {
         match copy.lost_end() {
             Some(lost) if bounds.offsets.end < lost.end && !self.options.accepts_loss => {
-                Err(self.lacks(log, lost, Lack::End))
+                Err(self.lacks(log, lost, LossCause::End))
             }
             _ => Ok(()),
         }
@@ -107,7 +107,7 @@ impl BackupPass<'_> {
         };
 
         if copy.has_hole() {
-            return Ok(Some(self.lacks(log, lost, Lack::Middle)));
+            return Ok(Some(self.lacks(log, lost, LossCause::Middle)));
         }
         if self.options.accepts_loss {
             if copy.lost_start().is_some() {
@@ -127,7 +127,7 @@ impl BackupPass<'_> {
         }
         // A copy that began earlier has had these records, and was perhaps the only one to keep them.
         if self.begun_at(log, copy)? < lost.end {
-            return Ok(Some(self.lacks(log, lost, Lack::Start)));
+            return Ok(Some(self.lacks(log, lost, LossCause::Start)));
         }
 
         // The source has removed records that this copy never had, unless damage explains its start.
@@ -145,12 +145,13 @@ impl BackupPass<'_> {
         offsets: Range<Offset>,
     ) -> Result<Option<BackupError>, BackupError> {
         if copy.has_hole() {
-            return Ok(Some(self.lacks(log, offsets, Lack::MiddleInSource)));
+            return Ok(Some(self.lacks(log, offsets, LossCause::MiddleInSource)));
         }
         if copy.lost_start().is_some() {
             if !self.options.accepts_loss {
                 let has_begun_later = offsets.start < self.begun_at(log, copy)?;
-                let lack = if has_begun_later { Lack::BegunLater } else { Lack::StartInSource };
+                let lack =
+                    if has_begun_later { LossCause::BegunLater } else { LossCause::StartInSource };
                 return Ok(Some(self.lacks(log, offsets, lack)));
             }
             self.own(copy.accept_lost_start())?;
@@ -182,7 +183,7 @@ impl BackupPass<'_> {
         self.own(self.backup.note_beginnings(&Vec::from_iter(starts)))
     }
 
-    fn lacks(&self, log: &LogEntry, offsets: Range<Offset>, lack: Lack) -> BackupError {
+    fn lacks(&self, log: &LogEntry, offsets: Range<Offset>, lack: LossCause) -> BackupError {
         let backup = self.path.to_owned();
         BackupError::LacksRecords { log: log.name.clone(), offsets, lack, backup }
     }

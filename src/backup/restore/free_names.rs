@@ -4,7 +4,7 @@ use super::directory::{SourceDir, restored};
 use super::error::RestoreError;
 use super::newer::Newer;
 use super::options::Options;
-use super::plan::{LeftOut, Plan};
+use super::plan::{LeftOut, RestorePlan};
 use super::server::Server;
 use super::transfer::{Sent, Transfer};
 use super::uncopied::Uncopied;
@@ -15,7 +15,7 @@ use crate::log::{Cursor, Offset};
 
 /// A restore that the server has checked.
 pub(crate) struct Restore<'a> {
-    pub(crate) plan: Plan<'a>,
+    pub(crate) plan: RestorePlan<'a>,
     backup: SourceDir<'a>,
     pub(crate) sources: Vec<SourceLog>,
     newer: Option<Newer<'a>>,
@@ -35,7 +35,7 @@ impl<'a> Restore<'a> {
             topic.add_counts(&mut sources);
             topic.add_cursors(&mut sources);
         }
-        let plan = Plan::check(server, &restored(&sources), options)?;
+        let plan = RestorePlan::check(server, &restored(&sources), options)?;
         let left_out = plan.leave_out_expired(backup, &mut sources)?;
         sources.iter_mut().for_each(|source| raise_to_start(&mut source.restored));
         Ok(Restore { plan, backup, sources, newer, left_out })

@@ -26,7 +26,7 @@ const ROOM_PAUSE: Duration = Duration::from_millis(500);
 /// The offsets of a log that aren't sent, because retention would remove their records at once.
 pub(crate) type LeftOut = (LogName, Range<Offset>);
 
-pub(crate) struct Plan<'a> {
+pub(crate) struct RestorePlan<'a> {
     pub(super) server: &'a dyn Server,
     options: &'a Options,
     /// The server's response to the first check.
@@ -35,15 +35,15 @@ pub(crate) struct Plan<'a> {
     loses_records: bool,
 }
 
-impl<'a> Plan<'a> {
+impl<'a> RestorePlan<'a> {
     /// Asks the server whether it would take these logs.
     pub(crate) fn check(
         server: &'a dyn Server,
         logs: &[RestoredLog],
         options: &'a Options,
-    ) -> Result<Plan<'a>, RestoreError> {
+    ) -> Result<RestorePlan<'a>, RestoreError> {
         let checked = CheckRestoreResponse::default();
-        let mut plan = Plan { server, options, checked, loses_records: false };
+        let mut plan = RestorePlan { server, options, checked, loses_records: false };
         plan.checked =
             plan.with_consent(|accepts_loss| server.check_restore(logs, accepts_loss))?;
         if !plan.checked.guards_clients && logs.iter().any(|log| log.entry.is_replacement) {

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use super::directory::SourceDir;
 use super::error::RestoreError;
 use super::options::Options;
-use super::plan::{LeftOut, Plan};
+use super::plan::{LeftOut, RestorePlan};
 use super::server::Server;
 use super::transfer::{Destination, Transfer};
 use crate::backup::observer::Observer;
@@ -29,7 +29,7 @@ use crate::log::{GroupSummary, LogId, LogName};
 use crate::wire::v1::CheckRestoreResponse;
 
 pub(crate) use self::missing_schemas::MissingSchema;
-pub(crate) use self::topic::Topic;
+pub(crate) use self::topic::ReplacedTopic;
 
 /// A pass that is this short leaves so few records that the next one fits into a pause.
 const SHORT_PASS: Duration = Duration::from_secs(1);
@@ -47,10 +47,10 @@ pub(crate) struct Replacement<'a> {
     has_warned: bool,
     producers: SeenProducers,
     /// `None` if no topic lacks a record.
-    pub(crate) plan: Option<Plan<'a>>,
-    pub(crate) topics: Vec<Topic<'a>>,
+    pub(crate) plan: Option<RestorePlan<'a>>,
+    pub(crate) topics: Vec<ReplacedTopic<'a>>,
     /// The requested topics that stay as they are.
-    pub(crate) unchanged: Vec<Topic<'a>>,
+    pub(crate) unchanged: Vec<ReplacedTopic<'a>>,
     pub(crate) left_out: Vec<LeftOut>,
     /// All groups that the caller may use, as they were when the run began.
     pub(crate) groups: Vec<GroupSummary>,
@@ -90,7 +90,7 @@ impl<'a> Replacement<'a> {
         };
         for logs in sources.chunk_by(|one, next| one.entry.name.topic() == next.entry.name.topic())
         {
-            run.topics.push(Topic::compare(server, backup, logs.to_vec(), options)?);
+            run.topics.push(ReplacedTopic::compare(server, backup, logs.to_vec(), options)?);
         }
         run.drop_complete_topics()?;
         Ok(run)
@@ -106,7 +106,7 @@ impl<'a> Replacement<'a> {
     /// server's own retention.
     pub(crate) fn intact_topics(
         &mut self,
-        checked: &Plan<'_>,
+        checked: &RestorePlan<'_>,
     ) -> Result<Vec<LogName>, RestoreError> {
         let unchanged = self.unchanged.iter().filter(|it| it.has_same_ids() && it.damage.is_none());
         let mut intact = Vec::from_iter(unchanged.map(|topic| topic.name.clone()));
@@ -123,7 +123,7 @@ impl<'a> Replacement<'a> {
         if self.topics.is_empty() {
             return Ok(());
         }
-        let plan = Plan::check(self.server, &self.planned(), self.options)?;
+        let plan = RestorePlan::check(self.server, &self.planned(), self.options)?;
         self.leave_out_expired(&plan)?;
         for topic in &self.topics {
             topic.check_keys(self.options.accepts_loss)?;
@@ -162,10 +162,10 @@ impl<'a> Replacement<'a> {
     }
 
     fn planned(&self) -> Vec<RestoredLog> {
-        self.topics.iter().flat_map(Topic::planned).collect()
+        self.topics.iter().flat_map(ReplacedTopic::planned).collect()
     }
 
-    fn leave_out_expired(&mut self, plan: &Plan<'_>) -> Result<(), RestoreError> {
+    fn leave_out_expired(&mut self, plan: &RestorePlan<'_>) -> Result<(), RestoreError> {
         for topic in &mut self.topics {
             self.left_out.extend(plan.leave_out_expired(self.backup, &mut topic.sources)?);
         }
@@ -179,13 +179,13 @@ impl<'a> Replacement<'a> {
         if planned.is_empty() {
             return Ok(());
         }
-        plan.check_room(&planned, self.topics.iter().map(Topic::stored_bytes).sum())?;
+        plan.check_room(&planned, self.topics.iter().map(ReplacedTopic::stored_bytes).sum())?;
         let Transfer { destination, logs, .. } = Transfer::begin(plan, planned)?;
         let mut logs = logs.into_iter();
         self.topics.iter_mut().for_each(|topic| topic.adopt(&mut logs, plan));
         debug_assert_eq!(logs.len(), 0, "a staged log would get no records");
 
-        observer.begin_progress(self.topics.iter().map(Topic::n_offsets).sum());
+        observer.begin_progress(self.topics.iter().map(ReplacedTopic::n_offsets).sum());
         let replaced = self.fill_and_swap(destination, observer);
         observer.end_progress();
         match destination {
@@ -257,8 +257,8 @@ impl<'a> Replacement<'a> {
         self.check_producers(self.options.accepts_loss)?;
         self.topics.iter_mut().try_for_each(|topic| topic.reach_live_ends(destination))?;
         let swap = Swap {
-            successors: self.topics.iter().flat_map(Topic::successors).collect(),
-            live: self.topics.iter().flat_map(Topic::copied).collect(),
+            successors: self.topics.iter().flat_map(ReplacedTopic::successors).collect(),
+            live: self.topics.iter().flat_map(ReplacedTopic::copied).collect(),
             may_pause,
         };
         match self.server.replace_topics(&swap).map_err(RestoreError::Step) {

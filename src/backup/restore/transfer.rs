@@ -7,13 +7,13 @@ use super::doubles::Doubles;
 use super::error::RestoreError;
 use super::newer::{Newer, NewerTopic};
 use super::placement::is_of;
-use super::plan::Plan;
+use super::plan::RestorePlan;
 use super::server::Server;
 use crate::backup::observer::Observer;
 use crate::log::Offset;
-use crate::log::copies::restore::newer::{self, Place, Read, Tail};
+use crate::log::copies::restore::newer::{self, PartitionEnd, Place, Read};
 use crate::log::copies::restore::source::{SourceLog, Tally};
-use crate::log::copies::restore::{Chunk, ChunkHead, RestoredLog};
+use crate::log::copies::restore::{ChunkHead, RestoredLog, VerifiedChunk};
 use crate::log::node::replica::Extent;
 use crate::text::words::counted;
 use crate::wire::v1::RestoreChunk;
@@ -44,7 +44,7 @@ pub(super) struct Transfer<'a> {
 
 impl<'a> Transfer<'a> {
     pub(super) fn begin(
-        plan: &mut Plan<'a>,
+        plan: &mut RestorePlan<'a>,
         mut logs: Vec<RestoredLog>,
     ) -> Result<Transfer<'a>, RestoreError> {
         let (destination, server_limit) = match plan.of_dry_run() {
@@ -148,7 +148,7 @@ impl Destination<'_> {
                 server.append_to_restore(&chunk, meanwhile).map_err(RestoreError::Step)
             }
             Destination::DryRun { max_record_bytes } => {
-                let chunk = Chunk::new(head, frames)?;
+                let chunk = VerifiedChunk::new(head, frames)?;
                 let followed = chunk.follow(sent.extent, max_record_bytes);
                 sent.extent =
                     followed.map_err(|error| RestoreError::WouldReject(Box::new(error)))?;
@@ -185,7 +185,8 @@ impl Destination<'_> {
         read: &mut Read<'_, RestoreError>,
         place: &mut Place<'_, RestoreError>,
     ) -> Result<(), RestoreError> {
-        let tails = logs.iter().map(|sent| Tail::new(sent.log.offsets.end, sent.tally.newest_us));
+        let tails =
+            logs.iter().map(|sent| PartitionEnd::new(sent.log.offsets.end, sent.tally.newest_us));
         let mut tails = Vec::from_iter(tails);
         newer::append(offsets, &mut tails, read, place, &mut |number, head, frames| {
             let sent = &mut *logs[number];

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::backup::{BackupError, Cut, Observer, Source, SourceBounds, SourceError};
 use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::{
-    CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, MissingFiles, Offset,
+    CatalogReader, FileLoss, FrameForm, Frames, LogEntry, LogError, LogId, LogName, Offset,
 };
 
 /// An undamaged directory without evicted records. Each call sees it as it is at that moment.
@@ -84,7 +84,7 @@ impl Source for Directory<'_> {
         self.reader.read(log).and_then(|log| log.frames_as(range, form)).map_err(of_source)
     }
 
-    fn missing_files(&self, log: &LogEntry) -> Result<MissingFiles, BackupError> {
+    fn missing_files(&self, log: &LogEntry) -> Result<FileLoss, BackupError> {
         self.reader.read(log).map(|log| log.missing_files()).map_err(of_source)
     }
 

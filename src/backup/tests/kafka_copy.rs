@@ -9,7 +9,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, pass};
 use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::kafka_copy::{Found, KafkaCopy};
+use crate::log::copies::backup::kafka_copy::{FoundInCopy, KafkaCopy};
 use crate::log::copies::backup::kafka_record::{KafkaRecord, Unstorable};
 use crate::log::for_tests::verify_on;
 use crate::log::fs::{FileSystem, OsFileSystem};
@@ -109,7 +109,7 @@ fn null_and_empty_parts_of_a_record_stay_apart() {
         let found = copy.find(own.offset).unwrap();
         let is_equal = |other: &&_| {
             found
-                == Found::Record(
+                == FoundInCopy::Record(
                     KafkaRecord { offset: own.offset, ..Clone::clone(*other) }.digest(),
                 )
         };
@@ -133,7 +133,7 @@ fn the_logs_time_is_the_greatest_plausible_time_of_a_producer() {
             let found = backup.open_kafka_copy(&entry()).unwrap().find(Offset(offset));
             assert_eq!(
                 found.unwrap(),
-                Found::Record(record.digest()),
+                FoundInCopy::Record(record.digest()),
                 "the producer's time is kept"
             );
         }

@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
 use crate::bucket::memory::{Fault, MemoryBucket};
-use crate::bucket::{Access, PieceCache, PieceFile};
+use crate::bucket::{PieceCache, PieceFile, ReadPattern};
 use crate::log::copies::bucket::testing::{TIME_US, pack};
 use crate::log::copies::bucket::{PackBytes, StoredPack};
 use crate::log::{CommittedLog, Log, LogConfig, LogError, LogId, ObjectId, Offset};
@@ -92,7 +92,7 @@ impl Scene {
     /// Repeats attempts as a cold read does.
     async fn run<T>(
         &self,
-        (pack, access): (&StoredPack, Access),
+        (pack, access): (&StoredPack, ReadPattern),
         work: impl Fn(&CommittedLog) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
         for _ in 0..1000 {
@@ -108,13 +108,13 @@ impl Scene {
     }
 
     async fn read(&self, pack: &StoredPack, offset: u64) -> Result<Vec<u8>, LogError> {
-        let record = self.run((pack, Access::Random), |log| log.read(Offset(offset))).await?;
+        let record = self.run((pack, ReadPattern::Random), |log| log.read(Offset(offset))).await?;
         assert_eq!(record.offset, Offset(offset));
         Ok(record.value)
     }
 
     async fn read_in_sequence(&self, pack: &StoredPack, offset: u64) {
-        self.run((pack, Access::Sequential), |log| log.read(Offset(offset))).await.unwrap();
+        self.run((pack, ReadPattern::Sequential), |log| log.read(Offset(offset))).await.unwrap();
         settle().await;
     }
 }
@@ -173,7 +173,8 @@ async fn a_search_by_time_finds_its_offset_in_pieces() {
     let scene = Scene::new(MIB);
     let pack = scene.add(100);
     for offset in [77, 0, 99, 31] {
-        let found = scene.run((&pack, Access::Random), |log| log.offset_at_time(TIME_US + offset));
+        let found =
+            scene.run((&pack, ReadPattern::Random), |log| log.offset_at_time(TIME_US + offset));
         assert_eq!(found.await.unwrap(), Offset(offset));
     }
 }

@@ -7,14 +7,14 @@ use std::time::Duration;
 use super::responder::{ETAG, KEY_ID, RESET, Responder, SECRET, TOKEN, error, response, written};
 use crate::bucket::Bucket;
 use crate::log::copies::bucket::testing::golden;
-use crate::log::copies::bucket::{Key, Root};
+use crate::log::copies::bucket::{ObjectKey, Root};
 use crate::log::{LogError, LogId, ObjectId, Offset};
 
-const PACK: Key =
-    Key::Pack { log: LogId(0xA1), base: Offset(0), id: ObjectId { cycle: 5, random: 0xdef } };
+const PACK: ObjectKey =
+    ObjectKey::Pack { log: LogId(0xA1), base: Offset(0), id: ObjectId { cycle: 5, random: 0xdef } };
 
-fn increment(cycle: u64) -> Key {
-    Key::Increment(ObjectId { cycle, random: 1 })
+fn increment(cycle: u64) -> ObjectKey {
+    ObjectKey::Increment(ObjectId { cycle, random: 1 })
 }
 
 #[track_caller]
@@ -26,13 +26,13 @@ fn reason<T: Debug>(result: Result<T, LogError>) -> String {
 }
 
 fn the_root() -> Vec<u8> {
-    response(200, ETAG, golden(Key::Root))
+    response(200, ETAG, golden(ObjectKey::Root))
 }
 
 /// Reads the root, and writes it again.
 async fn replace_root(bucket: &Bucket) -> Result<(), LogError> {
     let old = bucket.root().await?;
-    bucket.replace_root(old.as_ref(), &Root::decode("", &golden(Key::Root))?).await
+    bucket.replace_root(old.as_ref(), &Root::decode("", &golden(ObjectKey::Root))?).await
 }
 
 /// A page of a listing, in which the size of each increment is its cycle.
@@ -152,12 +152,12 @@ async fn the_root_is_created_if_absent_and_replaced_if_unchanged() {
         [1, 3].map(|at| ["if-none-match", "if-match"].map(|it| requests[at].header(it)));
     assert_eq!(conditions, [[Some("*"), None], [None, Some("\"v1\"")]]);
     assert_eq!(requests[3].line, "PUT /backups/prod/root");
-    assert_eq!(requests[3].body, golden(Key::Root));
+    assert_eq!(requests[3].body, golden(ObjectKey::Root));
 }
 
 #[tokio::test]
 async fn a_root_without_an_etag_is_never_replaced() {
-    let server = Responder::start([response(200, "", golden(Key::Root)), written()]).await;
+    let server = Responder::start([response(200, "", golden(ObjectKey::Root)), written()]).await;
     assert!(reason(replace_root(&server.client()).await).contains("ETag"));
     assert_eq!(server.requests().len(), 1);
 }

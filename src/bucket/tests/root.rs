@@ -4,7 +4,7 @@ use super::responder::{ETAG, RESET, Responder, error, response, written};
 use crate::bucket::memory::MemoryBucket;
 use crate::bucket::verify;
 use crate::log::copies::bucket::testing::golden;
-use crate::log::copies::bucket::{Committed, Key, Manifest, Root};
+use crate::log::copies::bucket::{Committed, Manifest, ObjectKey, Root};
 use crate::log::{LogError, ObjectId};
 
 fn root(cycle: u64) -> Root {
@@ -32,7 +32,7 @@ fn found() -> Vec<u8> {
 async fn a_store_that_wants_etags_without_quotes_gets_them_so() {
     let failed = || error(412, "PreconditionFailed");
     let check = [written(), found(), failed(), found(), written(), failed(), failed()];
-    let commit = [response(200, ETAG, golden(Key::Root)), written()];
+    let commit = [response(200, ETAG, golden(ObjectKey::Root)), written()];
     let server = Responder::start(check.into_iter().chain(commit)).await;
     let bucket = server.client();
     bucket.check_conditions(1).await.unwrap();
@@ -85,16 +85,18 @@ async fn a_store_that_fails_the_requests_of_the_check_does_not_pass() {
 async fn the_check_leaves_one_object_that_a_sweep_can_delete() {
     let memory = MemoryBucket::default();
     memory.client().check_conditions(4).await.unwrap();
-    let cycles = Vec::from_iter(memory.names().iter().map(|name| Key::parse(name)?.cycle()));
+    let cycles = Vec::from_iter(memory.names().iter().map(|name| ObjectKey::parse(name)?.cycle()));
     assert_eq!(cycles, [Some(4)]);
 }
 
 #[tokio::test]
 async fn the_golden_root_leads_to_a_whole_backup() {
-    let id = Root::decode("", &golden(Key::Root)).unwrap().current.id;
-    let manifest = Manifest::decode("", id, &golden(Key::Manifest(id))).unwrap();
+    let id = Root::decode("", &golden(ObjectKey::Root)).unwrap().current.id;
+    let manifest = Manifest::decode("", id, &golden(ObjectKey::Manifest(id))).unwrap();
     let bucket = MemoryBucket::default().client();
-    for key in manifest.objects().map(|(key, _)| key).chain([Key::Root, Key::Manifest(id)]) {
+    for key in
+        manifest.objects().map(|(key, _)| key).chain([ObjectKey::Root, ObjectKey::Manifest(id)])
+    {
         bucket.put(key, golden(key)).await.unwrap();
     }
     let verified = verify(&bucket, None, &|_| ()).await.unwrap();

@@ -8,7 +8,7 @@ use tokio::task::yield_now;
 use tokio::time;
 
 use super::responder::{Request, Responder, response};
-use crate::log::copies::bucket::Key;
+use crate::log::copies::bucket::ObjectKey;
 
 async fn accept(listener: TcpListener) -> BufReader<TcpStream> {
     let (stream, _) = listener.accept().await.unwrap();
@@ -29,7 +29,7 @@ async fn let_seconds_pass(n_seconds: u64) {
 #[tokio::test]
 async fn a_download_may_trickle_for_minutes() {
     let (server, listener) = Responder::manual().await;
-    let download = tokio::spawn(async move { server.client().get(Key::Root, None).await });
+    let download = tokio::spawn(async move { server.client().get(ObjectKey::Root, None).await });
     let mut stream = accept(listener).await;
     Request::read(&mut stream).await;
     let whole = response(200, "", [7; 20]);
@@ -44,7 +44,7 @@ async fn a_download_may_trickle_for_minutes() {
 #[tokio::test]
 async fn a_download_that_stalls_times_out() {
     let (server, listener) = Responder::manual().await;
-    let download = tokio::spawn(async move { server.client().get(Key::Root, None).await });
+    let download = tokio::spawn(async move { server.client().get(ObjectKey::Root, None).await });
     let mut stream = accept(listener).await;
     Request::read(&mut stream).await;
     let whole = response(200, "", [7]);
@@ -58,7 +58,7 @@ async fn a_download_that_stalls_times_out() {
 async fn the_time_for_a_response_begins_when_the_upload_is_sent() {
     let (server, listener) = Responder::manual().await;
     let upload =
-        tokio::spawn(async move { server.client().put(Key::Root, vec![7; 16 << 20]).await });
+        tokio::spawn(async move { server.client().put(ObjectKey::Root, vec![7; 16 << 20]).await });
     let mut stream = accept(listener).await;
     stream.fill_buf().await.unwrap();
     let_seconds_pass(1000).await;

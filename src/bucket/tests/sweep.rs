@@ -7,7 +7,7 @@ use crate::bucket::memory::{Fault, MemoryBucket};
 use crate::bucket::{find_missing, sweep};
 use crate::log::copies::bucket::testing::pack;
 use crate::log::copies::bucket::{
-    BucketCopy, Committed, Key, Manifest, ManifestLog, Root, StoredIncrement, StoredPack,
+    BucketCopy, Committed, Manifest, ManifestLog, ObjectKey, Root, StoredIncrement, StoredPack,
 };
 use crate::log::{LogError, LogId, ObjectId, Offset};
 
@@ -45,8 +45,12 @@ fn manifest(cycle: u64) -> Manifest {
 /// An object of each kind that no manifest needs.
 fn orphans(cycle: u64) -> [String; 3] {
     let id = id(cycle, 0xbad);
-    [Key::Manifest(id), Key::Increment(id), Key::Pack { log: LOG, base: Offset(0), id }]
-        .map(|key| key.to_string())
+    [
+        ObjectKey::Manifest(id),
+        ObjectKey::Increment(id),
+        ObjectKey::Pack { log: LOG, base: Offset(0), id },
+    ]
+    .map(|key| key.to_string())
 }
 
 impl Scene {
@@ -56,15 +60,15 @@ impl Scene {
             manifests.each_ref().map(|it| Committed { id: it.id, ..Committed::default() });
         let root = Root { current, saved: vec![old, newer] };
         let scene = Scene { memory: MemoryBucket::default(), root, manifests };
-        scene.put(Key::Root, scene.root.encode().unwrap());
+        scene.put(ObjectKey::Root, scene.root.encode().unwrap());
         for manifest in &scene.manifests {
-            scene.put(Key::Manifest(manifest.id), manifest.encode().unwrap());
+            scene.put(ObjectKey::Manifest(manifest.id), manifest.encode().unwrap());
             manifest.objects().for_each(|(key, n_bytes)| scene.put(key, vec![0; n_bytes as usize]));
         }
         scene
     }
 
-    fn put(&self, key: Key, bytes: Vec<u8>) {
+    fn put(&self, key: ObjectKey, bytes: Vec<u8>) {
         self.memory.edit(&key.to_string(), |_| Some(bytes));
     }
 
@@ -111,8 +115,10 @@ async fn without_saved_manifests_only_the_current_one_and_later_uploads_stay() {
     scene.add(&[9, 10].map(orphans).concat());
     scene.sweep().await.unwrap();
     let current = &scene.manifests[2];
-    let needed =
-        current.objects().map(|(key, _)| key).chain([Key::Root, Key::Manifest(current.id)]);
+    let needed = current
+        .objects()
+        .map(|(key, _)| key)
+        .chain([ObjectKey::Root, ObjectKey::Manifest(current.id)]);
     let mut expected = Vec::from_iter(needed.map(|key| key.to_string()).chain(orphans(10)));
     expected.sort();
     assert_eq!(scene.memory.names(), expected);

@@ -75,7 +75,7 @@ struct SetArgs {
     /// The next offset to read: N, start, end, -N (before the end), +N (after the cursor), @TIME
     #[arg(value_name = "OFFSET", allow_negative_numbers = true, value_parser = position)]
     #[arg(required_unless_present_any = ["hold", "no_hold", "note"])]
-    position: Option<Position>,
+    position: Option<CursorPosition>,
 
     /// Only if it is at this offset, or with `none` if it doesn't exist; else exit with 5
     #[arg(long, value_name = "OFFSET|none", value_parser = expected)]
@@ -99,21 +99,24 @@ struct SetArgs {
 
 /// Where a cursor is to be.
 #[derive(Clone, Copy, Debug)]
-enum Position {
+enum CursorPosition {
     At(OffsetSpec),
     /// This many offsets after the cursor's current offset.
     Ahead(u64),
 }
 
-fn position(text: &str) -> Result<Position, String> {
+fn position(text: &str) -> Result<CursorPosition, String> {
     if let Some(number) = text.strip_prefix('+') {
-        return number.parse().map(Position::Ahead).map_err(|_| "use a number after +".to_owned());
+        return number
+            .parse()
+            .map(CursorPosition::Ahead)
+            .map_err(|_| "use a number after +".to_owned());
     }
     match local_time::offset_spec(text)? {
         OffsetSpec::Range { .. } | OffsetSpec::Times { to: Some(_), .. } => {
             Err("a cursor is at one offset, not a range".into())
         }
-        spec => Ok(Position::At(spec)),
+        spec => Ok(CursorPosition::At(spec)),
     }
 }
 
@@ -176,11 +179,11 @@ fn set(
     };
 
     let n_ahead = match args.position {
-        Some(Position::At(spec)) => {
+        Some(CursorPosition::At(spec)) => {
             local_time::note(context, spec.time_points());
             return set_to(target.resolve(log, spec)?.from, args.expect.unwrap_or_default());
         }
-        Some(Position::Ahead(n_ahead)) => n_ahead,
+        Some(CursorPosition::Ahead(n_ahead)) => n_ahead,
         None => 0,
     };
 

@@ -19,7 +19,7 @@ use crate::cli::system::{log_dir, unfinished_copy};
 use crate::cluster::{StoppedServer, parse_name};
 use crate::error::StableCode;
 use crate::log::copies::backup::notes::{PromotionPlan, PromotionStage};
-use crate::log::copies::promotion::{LogLoss, Survey};
+use crate::log::copies::promotion::{LogLoss, PromotionSurvey};
 use crate::log::fs::DirLock;
 use crate::log::{CatalogReader, Consent, LogError, LogName, LogReader};
 use crate::text::time::now_us;
@@ -123,7 +123,7 @@ impl Promoter<'_> {
 
     fn preview(&self, has_writer: bool, out: &mut impl Write) -> anyhow::Result<()> {
         if let Some(stage) = self.reader.promotion_stage() {
-            let Survey { plan, lost } = self.repeated_survey(stage, None, out)?;
+            let PromotionSurvey { plan, lost } = self.repeated_survey(stage, None, out)?;
             let report = self.report(&plan, Occasion::Repetition)?;
             report.print(out)?;
             report.warn_of(&report::describe_losses(&lost), self.args.accept_loss);
@@ -138,7 +138,7 @@ impl Promoter<'_> {
             }
             checked => checked?,
         }
-        let Survey { plan, lost } = self.survey(None)?;
+        let PromotionSurvey { plan, lost } = self.survey(None)?;
         let report = self.report(&plan, Occasion::Preview)?;
         report.print(out)?;
         report.warn_of(&report.losses(&lost), self.args.accept_loss);
@@ -153,7 +153,8 @@ impl Promoter<'_> {
         let lock = self.lock()?;
         let (plan, occasion) = match self.reader.promotion_stage() {
             Some(stage) => {
-                let Survey { plan, lost } = self.repeated_survey(stage, Some(&lock), out)?;
+                let PromotionSurvey { plan, lost } =
+                    self.repeated_survey(stage, Some(&lock), out)?;
                 self.check_consent(&report::describe_losses(&lost))?;
                 (plan, Occasion::Repetition)
             }
@@ -194,7 +195,7 @@ impl Promoter<'_> {
     }
 
     /// Checks the topics of the flags, and makes a plan.
-    fn survey(&self, lock: Option<&DirLock>) -> Result<Survey, Failure> {
+    fn survey(&self, lock: Option<&DirLock>) -> Result<PromotionSurvey, Failure> {
         self.args.gaps.check()?;
         let catalog = self.reader.load()?;
         let is_missing = |topic: &&LogName| catalog.logs_of_topic(topic).next().is_none();
@@ -238,7 +239,7 @@ impl Promoter<'_> {
     /// Checks a copy that nobody has begun to promote, and stores its plan.
     fn begin(&self, lock: &DirLock) -> Result<PromotionPlan, Failure> {
         self.check_finished()?;
-        let Survey { plan, lost } = self.survey(Some(lock))?;
+        let PromotionSurvey { plan, lost } = self.survey(Some(lock))?;
         self.check_consent(&self.report(&plan, Occasion::Preview)?.losses(&lost))?;
         self.reader.begin_promotion(&plan, lock)?;
         Ok(plan)
@@ -261,12 +262,12 @@ impl Promoter<'_> {
         stage: PromotionStage,
         lock: Option<&DirLock>,
         out: &mut impl Write,
-    ) -> anyhow::Result<Survey> {
+    ) -> anyhow::Result<PromotionSurvey> {
         let plan = self.reader.stored_plan(stage)?;
         let dir = quoted(self.context.root.as_os_str());
         if stage == PromotionStage::Begun {
             self.context.note(&format!("the promotion of {dir} has begun already, with this plan"));
-            return Ok(Survey { lost: self.reader.find_lost_since(&plan, lock)?, plan });
+            return Ok(PromotionSurvey { lost: self.reader.find_lost_since(&plan, lock)?, plan });
         }
 
         if let Err(failure) = self.check_unchanged(&plan, lock) {
@@ -274,7 +275,7 @@ impl Promoter<'_> {
             return Err(failure.into());
         }
         self.context.note(&format!("{dir} was promoted already, with this plan"));
-        Ok(Survey { plan, lost: Vec::new() })
+        Ok(PromotionSurvey { plan, lost: Vec::new() })
     }
 
     /// Fails unless the logs are as a finished promotion has left them. Logs that were used would need new gaps.

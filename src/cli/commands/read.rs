@@ -35,8 +35,8 @@ use self::decoding::Decoder;
 #[cfg(not(feature = "program"))]
 use self::no_decoding as decoding;
 use self::output::RecordOutput;
-use self::reader::{Reader, describe};
-use self::source::Source;
+use self::reader::{RecordReader, describe};
+use self::source::ReadSource;
 use crate::cli::parsing::local_time;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
@@ -66,7 +66,7 @@ pub(crate) fn run(
     let hints = Hints::start(&args, context, Arc::clone(&out.has_written));
     let stop = Stop::default();
     let target = open_target(&args, context, &stop)?;
-    let source = Source::new(&args, context, target, stop, decoders);
+    let source = ReadSource::new(&args, context, target, stop, decoders);
     if let Err(error) = read(&source, &mut out) {
         // A signal is the usual end of `--follow`, whatever it has broken off. A failed commit is still reported.
         let code = error.downcast_ref::<Failure>().map(|failure| &failure.code);
@@ -82,21 +82,23 @@ pub(crate) fn run(
     Ok(source.finish()?)
 }
 
-fn read(source: &Source<'_>, out: &mut impl Write) -> anyhow::Result<()> {
+fn read(source: &ReadSource<'_>, out: &mut impl Write) -> anyhow::Result<()> {
     let args = source.args;
     let reader = match (&args.topic, &args.group, &args.cursor) {
         (Some(topic), Some(name), _) => return group::read(source, name, topic, out),
         (_, _, Some(name)) => return cursor::read(source, name, out),
-        (Some(topic), ..) => Reader::of_topic(source, &describe(source, topic)?, args.offset)?,
+        (Some(topic), ..) => {
+            RecordReader::of_topic(source, &describe(source, topic)?, args.offset)?
+        }
         (None, ..) => {
             let logs = args.logs.iter().map(|name| find_log(source, name));
-            Reader::of_logs(source, logs.collect::<Result<_, _>>()?, args.offset)?
+            RecordReader::of_logs(source, logs.collect::<Result<_, _>>()?, args.offset)?
         }
     };
     if args.chomp { print(reader, &mut chomped(args, out)) } else { print(reader, out) }
 }
 
-fn print(mut reader: Reader<'_>, out: &mut impl Write) -> anyhow::Result<()> {
+fn print(mut reader: RecordReader<'_>, out: &mut impl Write) -> anyhow::Result<()> {
     if reader.source.args.latest {
         reader.print_latest(out)?;
     }
@@ -161,7 +163,7 @@ fn in_any_order(addresses: &str) -> String {
 }
 
 /// Finds a log by its name. The default log needs no catalog, and `--follow` waits for it in an empty directory.
-fn find_log(source: &Source<'_>, name: &LogName) -> Result<LogEntry, Failure> {
+fn find_log(source: &ReadSource<'_>, name: &LogName) -> Result<LogEntry, Failure> {
     let log = LogEntry::default();
     match &source.target {
         target if !name.is_default() => return Ok(target.logs(Some(name))?.remove(0)),

@@ -117,7 +117,7 @@ fn start(
     let for_peers = node.as_ref().and_then(ClusterNode::advertised);
     config.advertised = for_clients.chain(for_peers).cloned().collect();
 
-    let parts = unused_flags::Parts {
+    let parts = unused_flags::EnabledParts {
         has_bucket: bucket.is_some(),
         has_cluster: node.is_some(),
         has_kafka: kafka.count() > 0,

@@ -107,7 +107,7 @@ struct UserArgs {
     place: PlaceArgs,
 }
 
-enum Place {
+enum UsersPlace {
     File(PathBuf),
     Server(Box<Admin>),
 }
@@ -129,19 +129,19 @@ impl UsersArgs {
 
 impl PlaceArgs {
     /// Chooses the file, or logs in at the server. `--kafka` wins over a file that the environment names.
-    fn open(&self, context: &Context) -> Result<Place, Failure> {
+    fn open(&self, context: &Context) -> Result<UsersPlace, Failure> {
         if let Some(kafka) = &self.kafka {
             if self.login.typed.has("--users-file") {
                 let message = "--kafka and --users-file both say where the users are";
                 return Err(Failure::usage(message).hint("leave one out"));
             }
-            return Ok(Place::Server(Box::new(self.login.connect(kafka, context)?)));
+            return Ok(UsersPlace::Server(Box::new(self.login.connect(kafka, context)?)));
         }
         if let Some(flag) = self.login.typed_flag() {
             let hint = "add --kafka with the address of the server's Kafka listener";
             return Err(Failure::usage(format!("{flag} needs --kafka")).hint(hint));
         }
-        self.users_file.clone().map(Place::File).ok_or_else(|| {
+        self.users_file.clone().map(UsersPlace::File).ok_or_else(|| {
             Failure::usage("nothing says where the users are").hint(
                 "add --kafka for a server's stored users, or --users-file for those of a file",
             )
@@ -162,8 +162,8 @@ pub(crate) fn run(
         },
         UsersCommand::Remove(user) => {
             match user.place.open(context)? {
-                Place::File(path) => remove_from_file(&user.name, &path)?,
-                Place::Server(admin) => remove(&admin, &user.name)?,
+                UsersPlace::File(path) => remove_from_file(&user.name, &path)?,
+                UsersPlace::Server(admin) => remove(&admin, &user.name)?,
             }
             (user.name, "removed", "removed the user")
         }
@@ -180,8 +180,8 @@ fn add(UserArgs { name, place }: &mut UserArgs, context: &Context) -> Result<boo
     let place = place.open(context)?;
     let password = read_password(name, password_file.as_deref())?;
     let path = match place {
-        Place::File(path) => path,
-        Place::Server(admin) => return add_stored(&admin, name, &password),
+        UsersPlace::File(path) => path,
+        UsersPlace::Server(admin) => return add_stored(&admin, name, &password),
     };
 
     let user = new_user(name, &password);
@@ -204,10 +204,10 @@ fn remove_from_file(name: &str, path: &Path) -> Result<(), Failure> {
 
 fn list(place: &PlaceArgs, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
     let mut names = match place.open(context)? {
-        Place::File(path) => {
+        UsersPlace::File(path) => {
             Vec::from_iter(read_for_edit(&path)?.users().map(|user| user.name.clone()))
         }
-        Place::Server(admin) => admin.client.users().map_err(|error| admin.failed(error))?,
+        UsersPlace::Server(admin) => admin.client.users().map_err(|error| admin.failed(error))?,
     };
     names.sort_unstable();
     for name in names {

@@ -368,7 +368,7 @@ fn is_file(path: &Path) -> bool {
 
 /// The words of a `read`.
 #[derive(Default)]
-struct Parts {
+struct ReadWords {
     /// The words that stay in any case.
     others: Vec<String>,
     /// `--format` and its value.
@@ -381,8 +381,8 @@ struct Parts {
 /// The command that does what a `read` with `-c` is meant to do.
 fn pipe(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
     let words = words.iter().skip(1).map(|word| word.to_str()).collect::<Option<Vec<_>>>()?;
-    let Parts { others: mut words, format, counts, limit } =
-        Parts::of(&words, &[root.find_subcommand("read")?, root]);
+    let ReadWords { others: mut words, format, counts, limit } =
+        ReadWords::of(&words, &[root.find_subcommand("read")?, root]);
     if !words.iter().any(|word| word == "read") || !(counts || limit.is_some()) {
         return None;
     }
@@ -404,9 +404,9 @@ fn pipe(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Gue
     Some(Guess { filter, is_safe: false, ..guess })
 }
 
-impl Parts {
-    fn of(words: &[&str], commands: &[&Command]) -> Parts {
-        let mut parts = Parts::default();
+impl ReadWords {
+    fn of(words: &[&str], commands: &[&Command]) -> ReadWords {
+        let mut parts = ReadWords::default();
         let mut rest = words.iter().copied().peekable();
         while let Some(word) = rest.next() {
             let word = &parts.take_joined_modifiers(word);

@@ -22,7 +22,7 @@ const MAN_COLUMNS: usize = 72;
 
 /// A part of the notes.
 #[derive(Debug, PartialEq, Eq)]
-enum Part {
+enum NotesPart {
     Gap,
     Paragraph(String),
     Row { term: String, column: usize, about: String },
@@ -99,16 +99,16 @@ pub(crate) fn width() -> usize {
 /// Lays out notes as text of `width` columns.
 pub(crate) fn wrapped(notes: &str, width: usize) -> String {
     let lines = parts(notes).into_iter().flat_map(|part| match part {
-        Part::Gap => vec![String::new()],
-        Part::Paragraph(text) => filled("", "", &text, width),
-        Part::Row { term, about, .. } if about.is_empty() => command_lines(&term, width),
-        Part::Row { term, column, about } if column + MIN_COLUMNS <= width => {
+        NotesPart::Gap => vec![String::new()],
+        NotesPart::Paragraph(text) => filled("", "", &text, width),
+        NotesPart::Row { term, about, .. } if about.is_empty() => command_lines(&term, width),
+        NotesPart::Row { term, column, about } if column + MIN_COLUMNS <= width => {
             filled(&format!("{:column$}", format!("  {term}")), &" ".repeat(column), &about, width)
         }
-        Part::Row { term, column, about } if column + about.chars().count() <= width => {
+        NotesPart::Row { term, column, about } if column + about.chars().count() <= width => {
             vec![format!("{:column$}{about}", format!("  {term}"))]
         }
-        Part::Row { term, about, .. } => {
+        NotesPart::Row { term, about, .. } => {
             let mut lines = command_lines(&term, width);
             lines.extend(filled("      ", "      ", &about, width));
             lines
@@ -124,7 +124,7 @@ pub(crate) fn to_roff(notes: &str) -> Roff {
     let mut has_terms = false;
 
     for part in parts(notes) {
-        let is_command = matches!(&part, Part::Row { about, .. } if about.is_empty());
+        let is_command = matches!(&part, NotesPart::Row { about, .. } if about.is_empty());
         if is_command && has_terms {
             // Without a new paragraph, the command would belong to the term above it.
             roff.control("PP", []);
@@ -133,19 +133,19 @@ pub(crate) fn to_roff(notes: &str) -> Roff {
             roff.control(if is_command { "nf" } else { "fi" }, []);
         }
         has_commands = is_command;
-        has_terms = !is_command && matches!(&part, Part::Row { .. });
+        has_terms = !is_command && matches!(&part, NotesPart::Row { .. });
 
         match part {
-            Part::Gap => {}
-            Part::Paragraph(text) => {
+            NotesPart::Gap => {}
+            NotesPart::Paragraph(text) => {
                 roff.control("PP", []).text([roman(text)]);
             }
-            Part::Row { term, .. } if is_command => {
+            NotesPart::Row { term, .. } if is_command => {
                 for line in command_lines(&term, MAN_COLUMNS) {
                     roff.text([roman(line)]);
                 }
             }
-            Part::Row { term, about, .. } => {
+            NotesPart::Row { term, about, .. } => {
                 roff.control("TP", []).text([roman(term)]).text([roman(about)]);
             }
         }
@@ -157,18 +157,18 @@ pub(crate) fn to_roff(notes: &str) -> Roff {
     roff
 }
 
-fn parts(notes: &str) -> Vec<Part> {
+fn parts(notes: &str) -> Vec<NotesPart> {
     let mut parts = Vec::new();
     for line in notes.lines() {
         let text = line.trim();
         let indentation = line.len() - line.trim_start().len();
         match (parts.last_mut(), indentation) {
-            _ if text.is_empty() => parts.push(Part::Gap),
-            (Some(Part::Paragraph(before)), 0) => {
+            _ if text.is_empty() => parts.push(NotesPart::Gap),
+            (Some(NotesPart::Paragraph(before)), 0) => {
                 let _ = write!(before, " {text}");
             }
-            (_, 0) => parts.push(Part::Paragraph(text.to_owned())),
-            (Some(Part::Row { about, .. }), 3..) => {
+            (_, 0) => parts.push(NotesPart::Paragraph(text.to_owned())),
+            (Some(NotesPart::Row { about, .. }), 3..) => {
                 let _ = write!(about, " {text}");
             }
             _ => parts.push(row(text)),
@@ -177,11 +177,11 @@ fn parts(notes: &str) -> Vec<Part> {
     parts
 }
 
-fn row(text: &str) -> Part {
+fn row(text: &str) -> NotesPart {
     let (term, about) = text.split_once("  ").unwrap_or((text, ""));
     let about = about.trim_start();
     let column = 2 + text.len() - about.len();
-    Part::Row { term: term.to_owned(), column, about: about.to_owned() }
+    NotesPart::Row { term: term.to_owned(), column, about: about.to_owned() }
 }
 
 /// Breaks text into lines of `width` columns. `first` starts the first line, `next` each of the others.

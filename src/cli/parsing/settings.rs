@@ -37,7 +37,7 @@ use crate::text_file;
 pub(crate) use self::environment::{matches, name_variables, without_environment};
 pub(crate) use self::keys::ConfigFile;
 pub(crate) use self::near_misses::warn_of_near_misses;
-pub(crate) use self::sources::{Setting, SettingSource, Settings};
+pub(crate) use self::sources::{ConfigurableFlag, SettingSource, Settings};
 
 /// The subcommand that takes settings only from its command line, so that nothing points it at real data.
 const ISOLATED: &str = "dev";

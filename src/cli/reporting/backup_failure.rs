@@ -9,7 +9,7 @@ use super::output::quoted;
 use super::suggestions::{PlaceFlags, Scope, complete, log_flag};
 #[cfg(feature = "program")]
 use crate::backup::KafkaCopyError;
-use crate::backup::{BackupError, Lack, SourceError};
+use crate::backup::{BackupError, LossCause, SourceError};
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaErrorKind;
 use crate::error::ErrorClass;
@@ -167,7 +167,7 @@ fn hint(error: &BackupError) -> Option<String> {
     })
 }
 
-fn hint_for_lack(log: &LogName, lack: Lack, backup: &Path) -> String {
+fn hint_for_lack(log: &LogName, lack: LossCause, backup: &Path) -> String {
     let dir = quoted(backup.as_os_str());
     let put_back = "put the files back from another copy of the backup";
     let begin_anew = format!(
@@ -175,16 +175,18 @@ fn hint_for_lack(log: &LogName, lack: Lack, backup: &Path) -> String {
     );
     let repair = format!("`proglog -d {dir} repair --yes --accept-loss{}`", log_flag(log));
     match lack {
-        Lack::BegunLater | Lack::StartInSource => {
+        LossCause::BegunLater | LossCause::StartInSource => {
             format!("{begin_anew}. To go on without those records instead, add --accept-loss once")
         }
-        Lack::MiddleInSource => {
+        LossCause::MiddleInSource => {
             format!("{begin_anew}. To go on without those records instead, run {repair}")
         }
-        Lack::Start | Lack::End => {
+        LossCause::Start | LossCause::End => {
             format!("{put_back}, or add --accept-loss once to accept that those records are lost")
         }
-        Lack::Middle => format!("{put_back}, or accept that those records are lost with {repair}"),
+        LossCause::Middle => {
+            format!("{put_back}, or accept that those records are lost with {repair}")
+        }
     }
 }
 

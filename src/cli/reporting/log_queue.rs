@@ -24,13 +24,13 @@ pub(crate) enum Priority {
 
 #[derive(Debug, Default)]
 pub(super) struct LogQueue {
-    state: Mutex<State>,
+    state: Mutex<LogQueueState>,
     filled: Condvar,
     written: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct LogQueueState {
     lines: Vec<Vec<u8>>,
     /// The bytes of `lines`, by priority.
     n_bytes: [usize; 3],
@@ -79,7 +79,7 @@ impl LogQueue {
 
     /// Waits for a limited time until all lines are written.
     pub(super) fn flush(&self) {
-        let is_behind = |state: &mut State| state.n_written < state.n_accepted;
+        let is_behind = |state: &mut LogQueueState| state.n_written < state.n_accepted;
         drop(self.written.wait_timeout_while(self.state.lock(), FLUSH_TIMEOUT, is_behind));
     }
 

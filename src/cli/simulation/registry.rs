@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::cluster::Node;
 use crate::log::LogName;
-use crate::registry::{Permissions, ROUTES, Request, Route, SchemaRegistry};
+use crate::registry::{Permissions, ROUTES, RegistryRequest, Route, SchemaRegistry};
 use crate::security::{AccessError, Need};
 use crate::service::{LogRegistry, Schemas};
 
@@ -44,7 +44,7 @@ impl Registry {
                 && segments.all(|(pattern, given)| pattern == given || pattern.starts_with('{'))
         };
         let Some(route) = ROUTES.iter().find(matches) else { return (404, String::new()) };
-        let request = Request {
+        let request = RegistryRequest {
             pattern: route.path,
             path: path.to_owned(),
             query: query.to_owned(),

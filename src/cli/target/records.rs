@@ -29,8 +29,8 @@ use crate::error::StableCode;
 use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::copies::backup::notes::AsOf;
 use crate::log::{
-    Ballast, CatalogReader, Eviction, FrameForm, Frames, Log, LogConfig, LogEntry, LogError, LogId,
-    LogName, LogReader, LogSummary, MissingFiles, Offset, Purpose, ReadStop, RecordRef,
+    Ballast, CatalogReader, Eviction, FileLoss, FrameForm, Frames, Log, LogConfig, LogEntry,
+    LogError, LogId, LogName, LogReader, LogSummary, Offset, Purpose, ReadStop, RecordRef,
     RemovalFacts, RemovalKind, RemovalPlan, Scan, SegmentInfo, SegmentSize, VisitEnd, Visitor,
     counted_for_hold,
 };
@@ -864,11 +864,11 @@ impl Source for Target {
         Ok(frames)
     }
 
-    fn missing_files(&self, log: &LogEntry) -> Result<MissingFiles, BackupError> {
+    fn missing_files(&self, log: &LogEntry) -> Result<FileLoss, BackupError> {
         match self {
             Target::Directory(dir) => {
                 if dir.catalog().and_then(CatalogReader::check_standalone).is_err() {
-                    return Ok(MissingFiles::default());
+                    return Ok(FileLoss::default());
                 }
                 Ok(dir.reader(log).map_err(of_directory)?.missing_files())
             }

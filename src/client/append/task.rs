@@ -29,7 +29,7 @@ pub(super) struct Permits {
 
 /// A command to the task.
 #[derive(Debug)]
-pub(super) enum Command {
+pub(super) enum AppenderCommand {
     Append(QueuedRecord),
     /// Reply once all records before this command are appended.
     Flush(oneshot::Sender<Result<(), ClientError>>),
@@ -47,7 +47,7 @@ enum BatchEnd {
 pub(super) struct AppendTask {
     client: Client,
     config: AppenderConfig,
-    commands: mpsc::Receiver<Command>,
+    commands: mpsc::Receiver<AppenderCommand>,
     batch: Vec<QueuedRecord>,
     batch_bytes: u64,
     /// The first record of the next batch, which didn't fit into the last one.
@@ -61,7 +61,7 @@ impl AppendTask {
     pub(super) fn new(
         client: Client,
         config: AppenderConfig,
-        commands: mpsc::Receiver<Command>,
+        commands: mpsc::Receiver<AppenderCommand>,
     ) -> AppendTask {
         let expected = config.expected_offset;
         let config = AppenderConfig { linger: config.linger.min(MAX_LINGER), ..config };
@@ -104,12 +104,12 @@ impl AppendTask {
                 }
             };
             match command {
-                Some(Command::Append(queued)) if self.fits(&queued) => self.push(queued),
-                Some(Command::Append(queued)) => {
+                Some(AppenderCommand::Append(queued)) if self.fits(&queued) => self.push(queued),
+                Some(AppenderCommand::Append(queued)) => {
                     self.next = Some(queued);
                     return BatchEnd::Complete;
                 }
-                Some(Command::Flush(reply)) => return BatchEnd::Flush(reply),
+                Some(AppenderCommand::Flush(reply)) => return BatchEnd::Flush(reply),
                 None => return BatchEnd::Closed,
             }
             deadline.get_or_insert_with(|| Instant::now() + self.config.linger);

@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::config::{Address, KafkaConfig, PasswordLogin, Sasl, TokenLogin};
-use super::connection::Connection;
+use super::connection::BrokerConnection;
 use super::error::{KafkaError, KafkaErrorKind, unavailable};
 use super::layout::Layout;
 use super::retries::Retries;
@@ -31,7 +31,7 @@ pub(super) struct Brokers {
 
 /// A connection after its login.
 struct Session {
-    connection: Connection,
+    connection: BrokerConnection,
     /// When the connection is replaced, because its login is about to expire.
     renew_at: Option<Instant>,
 }
@@ -88,7 +88,7 @@ impl Brokers {
     }
 
     async fn open(&self, address: &Address) -> Result<Session, KafkaError> {
-        let connect = || Connection::open(address, &self.config);
+        let connect = || BrokerConnection::open(address, &self.config);
         let logins = &self.config.logins;
         match self.config.sasl.as_deref() {
             None => Ok(Session { connection: connect().await?, renew_at: None }),
@@ -190,7 +190,7 @@ fn renewal(lifetime: Option<Duration>) -> Option<Instant> {
 
 /// Returns the lifetime of the session, if the broker limits it.
 async fn with_password(
-    connection: &mut Connection,
+    connection: &mut BrokerConnection,
     sasl: &PasswordLogin,
 ) -> Result<Option<Duration>, KafkaError> {
     choose_mechanism(connection, sasl.scram.map_or("PLAIN", |hash| hash.mechanism())).await?;
@@ -215,7 +215,7 @@ async fn with_password(
 
 /// Like [`with_password`], with the message of RFC 7628.
 async fn with_token(
-    connection: &mut Connection,
+    connection: &mut BrokerConnection,
     token: &Token,
     extensions: &[String],
 ) -> Result<Option<Duration>, KafkaError> {
@@ -240,7 +240,10 @@ fn lifetime(last: &SaslStep) -> Option<Duration> {
     u64::try_from(last.session_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis)
 }
 
-async fn choose_mechanism(connection: &mut Connection, mechanism: &str) -> Result<(), KafkaError> {
+async fn choose_mechanism(
+    connection: &mut BrokerConnection,
+    mechanism: &str,
+) -> Result<(), KafkaError> {
     let (code, offered) = connection.ask(&SaslHandshake { mechanism }).await?;
     if code == 0 {
         return Ok(());
@@ -257,7 +260,7 @@ async fn choose_mechanism(connection: &mut Connection, mechanism: &str) -> Resul
     })
 }
 
-async fn step(connection: &mut Connection, message: &[u8]) -> Result<SaslStep, KafkaError> {
+async fn step(connection: &mut BrokerConnection, message: &[u8]) -> Result<SaslStep, KafkaError> {
     let step = connection.ask(&SaslAuthenticate { message }).await?;
     if step.error == 0 {
         return Ok(step);

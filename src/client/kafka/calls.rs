@@ -21,7 +21,8 @@ use super::groups;
 use super::layout::{Layout, topic_names};
 use super::reading::{Delivery, Reading};
 use super::types::{
-    Cluster, Groups, Offsets, PartitionId, PartitionRange, Setting, SettingSource, Topic,
+    Cluster, Groups, KafkaSetting, KafkaTopic, PartitionBounds, PartitionId, PartitionRange,
+    SettingSource,
 };
 use crate::log::access::AclRule;
 use crate::security::Password;
@@ -62,17 +63,20 @@ impl KafkaClient {
     }
 
     /// Describes topics by name, in this order. The error of a topic tells whether it is missing or hidden by the ACL.
-    pub(crate) fn topics(&self, names: &[String]) -> Result<Vec<Topic>, KafkaError> {
+    pub(crate) fn topics(&self, names: &[String]) -> Result<Vec<KafkaTopic>, KafkaError> {
         Ok(self.call(|| cluster(&self.brokers, Some(names)), topic_errors)?.topics)
     }
 
     /// The bounds of partitions, in this order.
-    pub(crate) fn offsets(&self, partitions: &[PartitionId]) -> Result<Each<Offsets>, KafkaError> {
+    pub(crate) fn offsets(
+        &self,
+        partitions: &[PartitionId],
+    ) -> Result<Each<PartitionBounds>, KafkaError> {
         self.call(|| offsets(&self.brokers, partitions), |each| errors(each))
     }
 
     /// All settings of topics, in this order.
-    pub(crate) fn settings(&self, names: &[String]) -> Result<Each<Vec<Setting>>, KafkaError> {
+    pub(crate) fn settings(&self, names: &[String]) -> Result<Each<Vec<KafkaSetting>>, KafkaError> {
         self.call(|| settings(&self.brokers, names), |each| errors(each))
     }
 
@@ -237,11 +241,11 @@ pub(super) async fn cluster(
     Ok(Cluster { id: layout.cluster_id, topics })
 }
 
-fn topic(layout: &Layout, name: &str) -> Topic {
+fn topic(layout: &Layout, name: &str) -> KafkaTopic {
     let found = layout.topic(name);
     let metadata = found.as_ref().ok();
     let partitions = metadata.map_or(&[][..], |topic| &topic.partitions);
-    Topic {
+    KafkaTopic {
         name: name.to_owned(),
         id: metadata.and_then(|topic| topic.id),
         is_internal: metadata.is_some_and(|topic| topic.is_internal),
@@ -255,7 +259,7 @@ fn topic(layout: &Layout, name: &str) -> Topic {
 pub(super) async fn settings(
     brokers: &Brokers,
     names: &[String],
-) -> Result<Each<Vec<Setting>>, KafkaError> {
+) -> Result<Each<Vec<KafkaSetting>>, KafkaError> {
     let mut all = Vec::with_capacity(names.len());
     for topics in names.chunks(TOPICS_PER_REQUEST) {
         let (_, described) = brokers.ask_any(&DescribeConfigs { topics }).await?;
@@ -266,7 +270,7 @@ pub(super) async fn settings(
     Ok(all)
 }
 
-fn settings_of(described: &TopicConfigs) -> Result<Vec<Setting>, KafkaError> {
+fn settings_of(described: &TopicConfigs) -> Result<Vec<KafkaSetting>, KafkaError> {
     if described.message == BEING_RESTORED {
         return Err(KafkaErrorKind::Denied.because(BEING_RESTORED));
     }
@@ -277,7 +281,7 @@ fn settings_of(described: &TopicConfigs) -> Result<Vec<Setting>, KafkaError> {
             5 => SettingSource::Default,
             _ => SettingSource::Broker,
         };
-        Setting { name, value, source }
+        KafkaSetting { name, value, source }
     };
     Ok(described.configs.iter().cloned().map(setting).collect())
 }
@@ -289,7 +293,7 @@ fn left_out() -> KafkaError {
 pub(super) async fn offsets(
     brokers: &Brokers,
     partitions: &[PartitionId],
-) -> Result<Each<Offsets>, KafkaError> {
+) -> Result<Each<PartitionBounds>, KafkaError> {
     let layout = brokers.layout(Some(&topic_names(partitions.iter()))).await?;
     let mut by_leader = BTreeMap::<&Address, Vec<AskedPartition<'_>>>::new();
     // Kafka rejects a partition that a request names twice.
@@ -308,7 +312,12 @@ pub(super) async fn offsets(
         let log_start = log_start?;
         let last_stable = last_stable?.max(log_start);
         let high_watermark = high_watermark?.max(last_stable);
-        Ok(Offsets { log_start, last_stable, high_watermark, leader_epoch: asked.leader_epoch })
+        Ok(PartitionBounds {
+            log_start,
+            last_stable,
+            high_watermark,
+            leader_epoch: asked.leader_epoch,
+        })
     };
     Ok(partitions.iter().map(offsets_of).collect())
 }

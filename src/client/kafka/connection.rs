@@ -34,7 +34,7 @@ const SILENCE_TIMEOUT: Duration = Duration::from_secs(30);
 const USE_TLS: &str = "set security.protocol=SSL or SASL_SSL in the file of --kafka-config";
 const CHECK_PORT: &str = "check that this is the port of a Kafka broker's listener";
 
-pub(super) struct Connection {
+pub(super) struct BrokerConnection {
     pub(super) address: Address,
     stream: Box<dyn Transport>,
     config: Arc<KafkaConfig>,
@@ -44,13 +44,13 @@ pub(super) struct Connection {
     n_requests: i32,
 }
 
-impl Connection {
+impl BrokerConnection {
     /// Connects, and asks for the broker's versions.
     pub(super) async fn open(
         address: &Address,
         config: &Arc<KafkaConfig>,
-    ) -> Result<Connection, KafkaError> {
-        let mut connection = Connection {
+    ) -> Result<BrokerConnection, KafkaError> {
+        let mut connection = BrokerConnection {
             address: address.clone(),
             stream: dial(address, config).await?,
             config: Arc::clone(config),

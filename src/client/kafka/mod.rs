@@ -45,8 +45,8 @@ pub(crate) use config::KafkaConfig;
 pub(crate) use error::{KafkaError, KafkaErrorKind};
 pub(crate) use flag_login::{FlagCredentials, FlagLogin};
 pub(crate) use types::{
-    Chunk, Cluster, CommittedOffset, Group, Groups, Offsets, PartitionId, PartitionRange, Setting,
-    SettingSource, Topic,
+    Cluster, CommittedOffset, Group, Groups, KafkaChunk, KafkaSetting, KafkaTopic, PartitionBounds,
+    PartitionId, PartitionRange, SettingSource,
 };
 
 pub(crate) use crate::wire::kafka::consumed::{ConsumedBatch, ConsumedRecord};

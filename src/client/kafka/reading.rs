@@ -19,7 +19,7 @@ use super::connection::MAX_BATCH_BYTES;
 use super::error::{KafkaError, KafkaErrorKind, check_code, unavailable};
 use super::layout::{Layout, topic_names};
 use super::retries::Retries;
-use super::types::{Chunk, Offsets, PartitionRange};
+use super::types::{KafkaChunk, PartitionBounds, PartitionRange};
 use crate::wire::kafka::consumed::{BadBatch, ConsumedBatch, ConsumedBatches, Defect};
 use crate::wire::kafka::error_code::{CORRUPT_MESSAGE, OFFSET_OUT_OF_RANGE};
 use crate::wire::kafka::queries::partitions::{Fetch, FetchFrom, Fetched, FetchedPartition};
@@ -42,7 +42,7 @@ const MAX_THROTTLE: Duration = Duration::from_secs(60);
 const PERMISSION: &str = "Read on the topic";
 
 /// The index of a range, and its next chunk or its error.
-pub(super) type Delivery = (usize, Result<Chunk, KafkaError>);
+pub(super) type Delivery = (usize, Result<KafkaChunk, KafkaError>);
 
 pub(super) struct Reading {
     brokers: Arc<Brokers>,
@@ -84,7 +84,11 @@ impl Reading {
             (0..self.ranges.len()).partition(|at| self.ranges[*at].from >= self.ranges[*at].until);
         for index in empty {
             let next = self.ranges[index].until;
-            self.send(index, Ok(Chunk::new(next..next, Offsets::default(), Vec::new()))).await;
+            self.send(
+                index,
+                Ok(KafkaChunk::new(next..next, PartitionBounds::default(), Vec::new())),
+            )
+            .await;
         }
         if order.is_empty() {
             return;
@@ -101,7 +105,7 @@ impl Reading {
         }
     }
 
-    async fn send(&self, index: usize, chunk: Result<Chunk, KafkaError>) {
+    async fn send(&self, index: usize, chunk: Result<KafkaChunk, KafkaError>) {
         // The receiver aborts this task when it is dropped, so a failure needs no handling.
         drop(self.out.send((index, chunk)).await);
     }
@@ -174,7 +178,7 @@ impl Reading {
             let has_more = take_chunk(&mut batches, &mut taken);
             let covered = self.ranges[index].from..batches.position();
             if !covered.is_empty() {
-                self.advance(index, Chunk::new(covered, offsets, taken)).await;
+                self.advance(index, KafkaChunk::new(covered, offsets, taken)).await;
             }
             if !has_more.map_err(bad_batch)? {
                 break;
@@ -183,7 +187,7 @@ impl Reading {
         Ok(())
     }
 
-    async fn advance(&mut self, index: usize, chunk: Chunk) {
+    async fn advance(&mut self, index: usize, chunk: KafkaChunk) {
         self.ranges[index].from = chunk.next;
         self.retries.reset();
         self.failures.clear();
@@ -314,9 +318,9 @@ fn take_chunk(
     Ok(true)
 }
 
-fn bounds(fetched: &FetchedPartition) -> Offsets {
+fn bounds(fetched: &FetchedPartition) -> PartitionBounds {
     let offset = |number: i64| u64::try_from(number).unwrap_or(0);
-    Offsets {
+    PartitionBounds {
         log_start: offset(fetched.log_start),
         last_stable: offset(fetched.last_stable),
         high_watermark: offset(fetched.high_watermark),

@@ -12,11 +12,11 @@ pub(crate) struct Cluster {
     /// `None` if the broker doesn't tell it.
     pub(crate) id: Option<String>,
     /// Ordered by name. Kafka leaves out the topics that its ACL doesn't let the user describe.
-    pub(crate) topics: Vec<Topic>,
+    pub(crate) topics: Vec<KafkaTopic>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Topic {
+pub(crate) struct KafkaTopic {
     pub(crate) name: String,
     /// `None` before Kafka 2.8.
     pub(crate) id: Option<u128>,
@@ -37,18 +37,18 @@ pub(crate) struct PartitionId {
 
 /// The bounds of a partition. They are requested in this order, so none exceeds the next.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Offsets {
+pub(crate) struct PartitionBounds {
     pub(crate) log_start: u64,
     /// Where a `read_committed` consumer stops. It is below the high watermark while a transaction is open.
     pub(crate) last_stable: u64,
     pub(crate) high_watermark: u64,
-    /// The epoch grows with each election of a leader. It is -1 before Kafka 2.1, and in a [`Chunk`].
+    /// The epoch grows with each election of a leader. It is -1 before Kafka 2.1, and in a [`KafkaChunk`].
     pub(crate) leader_epoch: i32,
 }
 
 /// One setting of a topic, such as `retention.ms`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Setting {
+pub(crate) struct KafkaSetting {
     pub(crate) name: String,
     /// The value that is in effect. `None` if it is null or sensitive.
     pub(crate) value: Option<String>,
@@ -114,22 +114,26 @@ pub(crate) struct PartitionRange {
 
 /// Consecutive committed records of one partition: a few MiB, or one larger batch. It may have no record at all.
 #[derive(Debug)]
-pub(crate) struct Chunk {
+pub(crate) struct KafkaChunk {
     /// The offset up to which the partition has been read, past aborted records, markers and gaps. In the last chunk
     /// of a range it equals `until`.
     pub(crate) next: u64,
     /// The bounds of the partition when the records were fetched. They are zero for an empty range.
-    pub(crate) offsets: Offsets,
+    pub(crate) offsets: PartitionBounds,
     /// True if compaction has removed a record of the chunk's offsets. Markers and aborted records don't count.
     pub(crate) has_removed: bool,
     pub(crate) batches: Vec<ConsumedBatch>,
 }
 
-impl Chunk {
-    pub(super) fn new(covered: Range<u64>, offsets: Offsets, batches: Vec<ConsumedBatch>) -> Chunk {
+impl KafkaChunk {
+    pub(super) fn new(
+        covered: Range<u64>,
+        offsets: PartitionBounds,
+        batches: Vec<ConsumedBatch>,
+    ) -> KafkaChunk {
         let n_present: u64 = batches.iter().map(|batch| batch.n_present).sum();
         let has_removed = n_present < covered.end - covered.start;
-        Chunk { next: covered.end, offsets, has_removed, batches }
+        KafkaChunk { next: covered.end, offsets, has_removed, batches }
     }
 
     /// The records in the order of their offsets. They borrow from the chunk, and have been validated.

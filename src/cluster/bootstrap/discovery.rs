@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
-use super::plan::{Plan, SeedResponse, check_name, plan};
+use super::plan::{BootstrapPlan, SeedResponse, check_name, plan};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
 use crate::cluster::peers::channels::Lane;
@@ -49,15 +49,15 @@ impl NodeState {
                 let responses = self.query_seeds().await;
                 let callers = self.peer_table.recent_gossip(Duration::MAX);
                 match plan(&self.config.name, &self.config.seeds, &responses, &callers) {
-                    Plan::Join(cluster) => drop(self.create_member(cluster).await?),
-                    Plan::Bootstrap if !discovery.may_bootstrap() => {}
-                    Plan::Bootstrap => {
+                    BootstrapPlan::Join(cluster) => drop(self.create_member(cluster).await?),
+                    BootstrapPlan::Bootstrap if !discovery.may_bootstrap() => {}
+                    BootstrapPlan::Bootstrap => {
                         if let Some(served) = self.bucket.get() {
                             served.bucket.check_unused().await?;
                         }
                         self.create_member(random_id(&self.config.dir)?).await?;
                     }
-                    Plan::Wait(reason) => discovery.reporter.report(&reason),
+                    BootstrapPlan::Wait(reason) => discovery.reporter.report(&reason),
                 }
                 if self.member().is_some() {
                     continue;

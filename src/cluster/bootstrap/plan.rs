@@ -9,7 +9,7 @@ use crate::wire::peers::NodeInfo;
 
 /// The next step of a node that has no cluster yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Plan {
+pub(crate) enum BootstrapPlan {
     /// Join the cluster with this ID.
     Join(u64),
     /// All initial voters are ready, and this node is the first one by name.
@@ -31,13 +31,13 @@ pub(crate) fn plan(
     seeds: &Seeds,
     responses: &[SeedResponse],
     callers: &[NodeInfo],
-) -> Plan {
+) -> BootstrapPlan {
     let nodes = || responses.iter().filter_map(|response| response.info.as_ref().ok());
     // A caller from another cluster may be looking for a previous owner of this address.
     let misses_me = |caller: &&NodeInfo| caller.members.iter().any(|member| member.name == name);
     let others = || nodes().chain(callers.iter().filter(misses_me));
     if let Some(reason) = others().find_map(incompatible_version) {
-        return Plan::Wait(reason);
+        return BootstrapPlan::Wait(reason);
     }
 
     let members = || others().filter(|info| !info.members.is_empty());
@@ -48,13 +48,15 @@ pub(crate) fn plan(
         (Some(_), None) if members().all(|info| info.leader == 0) => {
             let names = members().map(|info| &info.name[..]).collect::<BTreeSet<_>>();
             let names = names.into_iter().collect::<Vec<_>>().join(", ");
-            return Plan::Wait(format!("the cluster of {names} has no leader"));
+            return BootstrapPlan::Wait(format!("the cluster of {names} has no leader"));
         }
-        (Some(cluster), None) => return Plan::Join(*cluster),
+        (Some(cluster), None) => return BootstrapPlan::Join(*cluster),
         (Some(_), Some(_)) => {
             let members = members().map(|info| format!("{} to {:016x}", info.name, info.cluster));
             let members = members.collect::<Vec<_>>().join(", ");
-            return Plan::Wait(format!("the nodes belong to different clusters: {members}"));
+            return BootstrapPlan::Wait(format!(
+                "the nodes belong to different clusters: {members}"
+            ));
         }
         (None, _) => {}
     }
@@ -66,7 +68,7 @@ pub(crate) fn plan(
     let initial_voters = seeds.initial_voters();
     let has_other_list = |info: &&NodeInfo| to_peers(&info.initial_voters) != initial_voters;
     if let Some(info) = nodes().find(has_other_list).filter(|_| !initial_voters.is_empty()) {
-        return Plan::Wait(format!(
+        return BootstrapPlan::Wait(format!(
             "{} was started with another list of nodes: {}, here it is {}",
             info.name,
             list(&to_peers(&info.initial_voters)),
@@ -78,26 +80,32 @@ pub(crate) fn plan(
         check_name(voter, response.info.as_ref().ok()?).err()
     });
     if let Some(reason) = misnamed {
-        return Plan::Wait(reason);
+        return BootstrapPlan::Wait(reason);
     }
 
     if !silent.is_empty() {
-        return Plan::Wait(format!("no cluster yet, and no response from {}", silent.join("; ")));
+        return BootstrapPlan::Wait(format!(
+            "no cluster yet, and no response from {}",
+            silent.join("; ")
+        ));
     }
     if initial_voters.is_empty() {
-        return Plan::Wait("the others belong to no cluster yet".to_owned());
+        return BootstrapPlan::Wait("the others belong to no cluster yet".to_owned());
     }
     if initial_voters[0].name != name {
-        return Plan::Wait(format!("{} is to bootstrap the cluster", initial_voters[0].name));
+        return BootstrapPlan::Wait(format!(
+            "{} is to bootstrap the cluster",
+            initial_voters[0].name
+        ));
     }
 
     match nodes().find(|info| info.cluster != 0) {
-        Some(info) => Plan::Wait(format!(
+        Some(info) => BootstrapPlan::Wait(format!(
             "{} has promised to belong to cluster {:016x}, which was never bootstrapped: stop it, and run \
              `proglog cluster forget` for its directory",
             info.name, info.cluster
         )),
-        None => Plan::Bootstrap,
+        None => BootstrapPlan::Bootstrap,
     }
 }
 
@@ -155,8 +163,8 @@ mod tests {
         SeedResponse { address: format!("{name}:8401"), info: Err(format!("{name}:8401")) }
     }
 
-    fn waits_for(plan: &Plan, part: &str) {
-        let Plan::Wait(reason) = plan else { panic!("{plan:?}") };
+    fn waits_for(plan: &BootstrapPlan, part: &str) {
+        let BootstrapPlan::Wait(reason) = plan else { panic!("{plan:?}") };
         assert!(reason.contains(part), "{reason}");
     }
 
@@ -164,7 +172,7 @@ mod tests {
     fn the_first_by_name_bootstraps_once_all_are_there_with_the_same_list() {
         let seeds = Seeds::Found(peers("cab"));
         let all = [response("b", "abc", 0, ""), response("c", "abc", 0, "")];
-        assert_eq!(plan("a", &seeds, &all, &[]), Plan::Bootstrap);
+        assert_eq!(plan("a", &seeds, &all, &[]), BootstrapPlan::Bootstrap);
         waits_for(&plan("b", &seeds, &all, &[]), "a is to bootstrap");
         waits_for(
             &plan("a", &seeds, &[response("b", "abc", 0, ""), silent("c")], &[]),
@@ -187,7 +195,7 @@ mod tests {
         let promised = [response("b", "abc", 7, ""), response("c", "abc", 0, "")];
         waits_for(&plan("a", &seeds, &promised, &[]), "b has promised");
         let bootstrapped = [response("b", "abc", 7, "abc"), silent("c")];
-        assert_eq!(plan("a", &seeds, &bootstrapped, &[]), Plan::Join(7));
+        assert_eq!(plan("a", &seeds, &bootstrapped, &[]), BootstrapPlan::Join(7));
         let two = [response("b", "abc", 7, "abc"), response("c", "abc", 8, "abc")];
         waits_for(&plan("a", &seeds, &two, &[]), "different clusters");
     }
@@ -199,8 +207,8 @@ mod tests {
         let caller = |members| response("d", "", 7, members).info.expect("a node");
         let without_leader = NodeInfo { leader: 0, ..caller("abd") };
         waits_for(&plan("a", &seeds, &responses, &[without_leader]), "cluster of d has no leader");
-        assert_eq!(plan("a", &seeds, &responses, &[caller("abd")]), Plan::Join(7));
-        assert_eq!(plan("a", &seeds, &responses, &[caller("xyd")]), Plan::Bootstrap);
+        assert_eq!(plan("a", &seeds, &responses, &[caller("abd")]), BootstrapPlan::Join(7));
+        assert_eq!(plan("a", &seeds, &responses, &[caller("xyd")]), BootstrapPlan::Bootstrap);
     }
 
     #[test]
@@ -221,7 +229,7 @@ mod tests {
         let seeds = Seeds::Join(vec!["a:8401".to_owned(), "b:8401".to_owned()]);
         assert_eq!(
             plan("d", &seeds, &[silent("a"), response("b", "ab", 7, "ab")], &[]),
-            Plan::Join(7)
+            BootstrapPlan::Join(7)
         );
         waits_for(&plan("d", &seeds, &[silent("a"), silent("b")], &[]), "a:8401; b:8401");
         waits_for(

@@ -17,7 +17,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// Where a peer's log ends.
 #[derive(Clone, Copy)]
-struct Position {
+struct PeerPosition {
     /// The index after its last entry.
     end: u64,
     /// The records that all logs had got by then.
@@ -42,7 +42,7 @@ struct WalPosition {
     timestamp_us: u64,
 }
 
-type Positions = BTreeMap<u64, Position>;
+type Positions = BTreeMap<u64, PeerPosition>;
 
 /// Runs forever.
 pub(crate) async fn watch(member: Member) {
@@ -85,8 +85,8 @@ fn locate(
     wal: &MemberLog,
     end: u64,
     n_appended: u64,
-    before: Option<&Position>,
-) -> Option<(Lag, Position)> {
+    before: Option<&PeerPosition>,
+) -> Option<(Lag, PeerPosition)> {
     let wal_ends = [wal.boundary().last, wal.last()];
     // Finding an old entry reads records, which an idle node shouldn't do each second.
     if let Some(previous) = before
@@ -94,7 +94,7 @@ fn locate(
         && previous.wal_ends == wal_ends
         && previous.lag.oldest_us.is_some()
     {
-        return Some((previous.lag, Position { n_appended, ..*previous }));
+        return Some((previous.lag, PeerPosition { n_appended, ..*previous }));
     }
 
     let written_bytes = wal.written_bytes();
@@ -114,5 +114,5 @@ fn locate(
             timestamp_us: lag.oldest_us.unwrap_or_else(now_us),
         })
     };
-    Some((lag, Position { end, n_appended, in_wal, is_purged, lag, wal_ends }))
+    Some((lag, PeerPosition { end, n_appended, in_wal, is_purged, lag, wal_ends }))
 }

@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::events::Incidents;
-use super::readiness::{Progress, Readiness};
+use super::readiness::{ApplyProgress, Readiness};
 use super::rejection;
 use super::voters::{count_voters, is_available};
 use crate::cluster::member::local_member::{ClockCheck, Member};
@@ -67,7 +67,7 @@ pub(crate) async fn monitor(
         }
 
         let rejection = rejection::find(&state, &member);
-        let progress = Progress {
+        let progress = ApplyProgress {
             has: consensus.visible().borrow().next_index,
             committed: consensus.committed_end(),
         };

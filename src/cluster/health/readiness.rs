@@ -17,7 +17,7 @@ const MAX_WAIT: Duration = Duration::from_secs(5);
 
 /// How many entries a node has applied, and how many are committed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Progress {
+pub(crate) struct ApplyProgress {
     pub(crate) has: u64,
     pub(crate) committed: u64,
 }
@@ -41,7 +41,7 @@ impl Readiness {
     pub(crate) fn check(
         &mut self,
         rejection: Option<ServiceError>,
-        progress: Progress,
+        progress: ApplyProgress,
         now: Instant,
     ) -> Option<ServiceError> {
         match rejection {
@@ -65,7 +65,7 @@ impl Readiness {
         self.is_behind.then(catching_up)
     }
 
-    fn note(&mut self, Progress { has, committed }: Progress, now: Instant) {
+    fn note(&mut self, ApplyProgress { has, committed }: ApplyProgress, now: Instant) {
         let (goal, since) = self.goal;
         let is_late = now - since > MAX_WAIT;
         // A new leader knows of no committed entry before it has committed one of its own.
@@ -93,13 +93,13 @@ mod tests {
     fn codes(checks: &[(Option<ServiceError>, u64, u64)]) -> Vec<&'static str> {
         let begun = Instant::now();
         let mut readiness = Readiness::new(begun);
-        let nothing = Progress { has: 0, committed: 0 };
+        let nothing = ApplyProgress { has: 0, committed: 0 };
         let first = readiness.check(None, nothing, begun).expect("a leader isn't enough");
         assert_eq!(first.code(), "catching_up");
         let checks = checks.iter().zip(0..);
         let check =
             |((rejection, has, committed), second): (&(Option<ServiceError>, u64, u64), u64)| {
-                let progress = Progress { has: *has, committed: *committed };
+                let progress = ApplyProgress { has: *has, committed: *committed };
                 let now = begun + Duration::from_secs(second);
                 let unready = readiness.check(rejection.clone(), progress, now);
                 unready.map_or("ready", |reason| reason.code())

@@ -11,7 +11,7 @@ use super::cluster_log::ClusterLog;
 use super::frontend::Frontend;
 use crate::cluster::health::{rejection, status};
 use crate::cluster::member::outcome::Outcome;
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
 use crate::cluster::requests::{bucket, change_router};
@@ -34,7 +34,7 @@ impl Frontend {
     /// Routes a change to the leader, and returns the cursors that it has set.
     pub(super) async fn submit_change(
         &self,
-        request: Request,
+        request: LeaderRequest,
     ) -> Result<Vec<CursorStatus>, ServiceError> {
         let request = Arc::new(request);
         match self.route(Arc::clone(&request)).await? {
@@ -46,7 +46,7 @@ impl Frontend {
         }
     }
 
-    async fn route(&self, request: Arc<Request>) -> Result<Outcome, ServiceError> {
+    async fn route(&self, request: Arc<LeaderRequest>) -> Result<Outcome, ServiceError> {
         let rejection = self.health.borrow().rejection.clone();
         rejection.filter(rejection::is_final).map_or(Ok(()), Err)?;
         let (reply, outcome) = oneshot::channel();
@@ -58,7 +58,7 @@ impl Frontend {
     }
 
     /// Submits a coordinator's request to this node's sequencer. It is never forwarded to another leader.
-    async fn decide_here(&self, request: Request) -> Outcome {
+    async fn decide_here(&self, request: LeaderRequest) -> Outcome {
         let decided = self.member.sequencer.submit(Arc::new(request));
         timeout(LEADER_WAIT, decided).await.unwrap_or(Outcome::Unknown)
     }
@@ -137,13 +137,13 @@ impl Backend for Frontend {
     }
 
     fn commit(&self, change: Change) -> Reply<'_, Vec<CursorStatus>> {
-        Box::pin(self.submit_change(Request::Change(change)))
+        Box::pin(self.submit_change(LeaderRequest::Change(change)))
     }
 
     fn commit_access(&self, change: AccessChange) -> Reply<'_, Vec<AccessOutcome>> {
         Box::pin(async {
             let n_entries = change.n_entries();
-            match self.route(Arc::new(Request::Access(change))).await? {
+            match self.route(Arc::new(LeaderRequest::Access(change))).await? {
                 Outcome::Access(outcomes) if outcomes.len() == n_entries => Ok(outcomes),
                 other => Err(other.into_error()),
             }
@@ -159,7 +159,7 @@ impl Backend for Frontend {
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
-        Box::pin(async { self.submit_change(Request::Topic(change)).await.map(drop) })
+        Box::pin(async { self.submit_change(LeaderRequest::Topic(change)).await.map(drop) })
     }
 
     fn commit_as_leader(&self, term: u64, change: Change) -> Reply<'_, ()> {
@@ -173,7 +173,7 @@ impl Backend for Frontend {
         change: TransactionChange,
     ) -> Reply<'_, Option<ProducerEpoch>> {
         Box::pin(async move {
-            let request = Request::Transaction { term, id, change };
+            let request = LeaderRequest::Transaction { term, id, change };
             let outcome = match term {
                 Some(_) => self.decide_here(request).await,
                 None => self.route(Arc::new(request)).await?,
@@ -200,7 +200,7 @@ impl Backend for Frontend {
                 Frontend::blocking(move || consensus.replica().segments_for_removal(&applied))
                     .await?;
             let kind = RemovalKind::Deletion { needs_space: false };
-            let request = Request::Remove { log: log.clone(), kind, before, segments };
+            let request = LeaderRequest::Remove { log: log.clone(), kind, before, segments };
             match self.decide_here(request).await {
                 Outcome::Trimmed(start) => Ok(start),
                 Outcome::Rejected(rejection) => Err(rejection),
@@ -215,7 +215,7 @@ impl Backend for Frontend {
             let applied = self.table.applied(&log.0, log.1)?;
             let segments = Frontend::blocking(move || Ok(applied.segments())).await?;
             match self
-                .decide_here(Request::Evict { term, log: log.clone(), before, segments })
+                .decide_here(LeaderRequest::Evict { term, log: log.clone(), before, segments })
                 .await
             {
                 Outcome::Trimmed(_) => Ok(()),
@@ -303,12 +303,12 @@ impl Backend for Frontend {
     }
 }
 
-fn log_change(request: &Request) {
+fn log_change(request: &LeaderRequest) {
     match request {
-        Request::Change(Change::Create { name, id, .. }) => {
+        LeaderRequest::Change(Change::Create { name, id, .. }) => {
             tracing::info!(log = name.as_str(), %id, "a log was created");
         }
-        Request::Change(Change::Delete { name, id }) => {
+        LeaderRequest::Change(Change::Delete { name, id }) => {
             tracing::info!(log = name.as_str(), %id, "a log was deleted");
         }
         _ => {}

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 
 use super::frontend::Frontend;
 use crate::cluster::member::outcome::no_leader;
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::requests::router::{self, Submission};
 use crate::cluster::requests::{peer_copy, truncation};
 use crate::error::StableCode;
@@ -178,7 +178,7 @@ impl LogCopy for ClusterLog {
             let deadline = Submission::deadline();
             let (ticket, pending) = queue.admit(append.size, self.meter.start()).await?;
             let log = (self.log.name.clone(), self.log.id);
-            let request = Arc::new(Request::Append { log, append });
+            let request = Arc::new(LeaderRequest::Append { log, append });
             let reply = router::Reply::Append(ticket, self.meter.clone());
             let wait = self.frontend.state.vitals.waits.begin_request();
             queue.send(Submission { request, deadline, reply, wait })?;

@@ -16,7 +16,7 @@ use crate::cluster::health::{broker_monitor, metrics, rejection};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::requests::read_index::ReadIndex;
 use crate::cluster::requests::router::{LEADER_WAIT, Router, Submission};
@@ -245,7 +245,7 @@ impl Frontend {
         let consensus = &self.member.consensus;
         let end_if_alone = consensus.committed_end() + 1;
         let begun = Instant::now();
-        self.submit_change(Request::Restore(step)).await?;
+        self.submit_change(LeaderRequest::Restore(step)).await?;
         if is_pack && (consensus.has_uncommitted() || consensus.committed_end() > end_if_alone) {
             sleep(begun.elapsed().min(MAX_PAUSE_AFTER_PACK)).await;
         }

@@ -14,11 +14,11 @@ use std::time::Instant;
 
 use super::config::NodeLimits;
 use super::outcome::Outcome;
-use super::request::Request;
+use super::request::LeaderRequest;
 use crate::cluster::raft::Consensus;
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::access::{AccessChange, AccessOutcome};
-use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog};
+use crate::log::copies::restore::{CopiedLog, RestoreStep, RestoredLog, VerifiedChunk};
 use crate::log::node::replica::{Command, Extent, Replica, Round};
 use crate::log::producers::{Charge, IDLE_TIME, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::{
@@ -37,7 +37,7 @@ pub(super) struct Decider {
     max_record_bytes: u64,
     catalog: Catalog,
     /// The logs that requests have named. All others are as they were applied.
-    tails: BTreeMap<LogId, Tail>,
+    tails: BTreeMap<LogId, DecidedEnd>,
     /// By how much the tails' producer tables have grown since some were last forgotten.
     producer_bytes: u64,
     round: Round<'static>,
@@ -50,7 +50,7 @@ pub(super) struct Decider {
 }
 
 /// The end of a log, with all that was decided.
-struct Tail {
+struct DecidedEnd {
     extent: Extent,
     /// The batches of this decider. A copy of the applier's table is added once a decision needs it.
     producers: ProducerTable,
@@ -61,10 +61,10 @@ struct Tail {
     is_unloaded: bool,
 }
 
-impl Tail {
-    fn applied(replica: &Replica, id: LogId) -> Tail {
+impl DecidedEnd {
+    fn applied(replica: &Replica, id: LogId) -> DecidedEnd {
         let extent = replica.log(id).map(|log| log.extent()).unwrap_or_default();
-        Tail {
+        DecidedEnd {
             extent,
             producers: ProducerTable::new(extent.append_offset),
             charge: replica.producer_budget().charge(),
@@ -73,7 +73,7 @@ impl Tail {
         }
     }
 
-    /// Whether all that was decided for the log is applied, so that [`Tail::applied`] can take this one's place.
+    /// Whether all that was decided for the log is applied, so that [`DecidedEnd::applied`] can take this one's place.
     fn is_applied(&self, replica: &Replica, id: LogId) -> bool {
         let applied = replica.log(id).map(|log| log.extent()).unwrap_or_default();
         applied.append_offset == self.extent.append_offset
@@ -161,32 +161,34 @@ impl Decider {
     }
 
     /// The outcome of a request, if its round is executed.
-    pub(super) async fn decide(&mut self, request: &Request) -> Outcome {
+    pub(super) async fn decide(&mut self, request: &LeaderRequest) -> Outcome {
         let decided = match request {
-            Request::Append { log, append } => {
+            LeaderRequest::Append { log, append } => {
                 Ok(self.append(log, append).await.unwrap_or_else(Outcome::Rejected))
             }
-            Request::Change(change) => {
+            LeaderRequest::Change(change) => {
                 self.check_cursors(change).and_then(|()| self.change(change)).map(Outcome::Changed)
             }
-            Request::Topic(change) => self.change_topic(change).map(Outcome::Changed),
-            Request::Access(change) => self.change_access(change).map(Outcome::Access),
-            Request::Restore(step) => self.restore(step).map(|()| Outcome::Changed(Vec::new())),
-            Request::Evict { term, .. }
-            | Request::AsLeader { term, .. }
-            | Request::Transaction { term: Some(term), .. }
+            LeaderRequest::Topic(change) => self.change_topic(change).map(Outcome::Changed),
+            LeaderRequest::Access(change) => self.change_access(change).map(Outcome::Access),
+            LeaderRequest::Restore(step) => {
+                self.restore(step).map(|()| Outcome::Changed(Vec::new()))
+            }
+            LeaderRequest::Evict { term, .. }
+            | LeaderRequest::AsLeader { term, .. }
+            | LeaderRequest::Transaction { term: Some(term), .. }
                 if *term != self.term =>
             {
                 Ok(Outcome::NotLeader)
             }
-            Request::Transaction { id, change, .. } => {
+            LeaderRequest::Transaction { id, change, .. } => {
                 self.change_transaction(id, change).map(Outcome::Producer)
             }
-            Request::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
-            Request::Remove { log, kind, before, segments } => {
+            LeaderRequest::AsLeader { change, .. } => self.change(change).map(Outcome::Changed),
+            LeaderRequest::Remove { log, kind, before, segments } => {
                 self.remove(log, *kind, *before, segments)
             }
-            Request::Evict { log, before, segments, .. } => {
+            LeaderRequest::Evict { log, before, segments, .. } => {
                 let last_timestamp_us = self.tail(log.1).extent.last_timestamp_us;
                 self.remove(log, RemovalKind::Eviction { last_timestamp_us }, *before, segments)
             }
@@ -194,8 +196,8 @@ impl Decider {
         decided.unwrap_or_else(|rejection| Outcome::Rejected(rejection.into()))
     }
 
-    fn tail(&mut self, id: LogId) -> &mut Tail {
-        self.tails.entry(id).or_insert_with(|| Tail::applied(&self.replica, id))
+    fn tail(&mut self, id: LogId) -> &mut DecidedEnd {
+        self.tails.entry(id).or_insert_with(|| DecidedEnd::applied(&self.replica, id))
     }
 
     async fn append(
@@ -213,7 +215,8 @@ impl Decider {
                     Records::Storable(it) if self.catalog.uses(StoredFeature::of_batch(it.summary().kind()))
                 ),
             };
-            let tail = self.tails.entry(*id).or_insert_with(|| Tail::applied(&self.replica, *id));
+            let tail =
+                self.tails.entry(*id).or_insert_with(|| DecidedEnd::applied(&self.replica, *id));
             if append.producer.is_some() {
                 tail.last_use = Instant::now();
                 if tail.is_unloaded {
@@ -476,7 +479,12 @@ impl Decider {
         }
     }
 
-    fn append_chunk(&mut self, name: &LogName, id: LogId, chunk: &Chunk) -> Result<(), LogError> {
+    fn append_chunk(
+        &mut self,
+        name: &LogName,
+        id: LogId,
+        chunk: &VerifiedChunk,
+    ) -> Result<(), LogError> {
         self.catalog.find_staged(name, id)?;
         let extent = chunk.follow(self.tail(id).extent, self.max_record_bytes)?;
         self.tail(id).extent = extent;

@@ -11,7 +11,7 @@ use tonic::Status;
 use super::disk::Disk;
 use super::outcome::{Outcome, no_leader};
 use super::receiving::Receiving;
-use super::request::Request;
+use super::request::LeaderRequest;
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::fencing::FenceReason;
@@ -96,7 +96,7 @@ impl Member {
         .await;
         let segments = segments.ok().flatten().transpose()?.unwrap_or_default();
         let trimmed =
-            self.sequencer.submit(Arc::new(Request::Remove { log, kind, before, segments }));
+            self.sequencer.submit(Arc::new(LeaderRequest::Remove { log, kind, before, segments }));
         match timeout(COMMIT_TIMEOUT, trimmed).await {
             Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
             Ok(Outcome::Rejected(rejection)) => Err(rejection),
@@ -111,7 +111,7 @@ impl Member {
         term: u64,
         change: crate::log::Change,
     ) -> Result<(), ServiceError> {
-        let decided = self.sequencer.submit(Arc::new(Request::AsLeader { term, change }));
+        let decided = self.sequencer.submit(Arc::new(LeaderRequest::AsLeader { term, change }));
         match timeout(COMMIT_TIMEOUT, decided).await.unwrap_or(Outcome::Unknown) {
             Outcome::Changed(_) => Ok(()),
             other => Err(other.into_error()),

@@ -18,12 +18,12 @@ const GRACE: Duration = Duration::from_secs(3);
 pub(crate) struct Receiving {
     /// Held from the first copied record until the installation is done.
     pub(super) is_busy: Arc<tokio::sync::Mutex<()>>,
-    last: Mutex<Option<Attempt>>,
+    last: Mutex<Option<SnapshotAttempt>>,
 }
 
 /// The last attempt to copy a snapshot.
 #[derive(Debug)]
-struct Attempt {
+struct SnapshotAttempt {
     /// The index after the snapshot.
     next_index: u64,
     /// The records that all logs had ever got by then.
@@ -38,7 +38,7 @@ struct Attempt {
     failure: Option<String>,
 }
 
-impl Attempt {
+impl SnapshotAttempt {
     fn is_over(&self) -> bool {
         self.ended_at.is_some_and(|at| at.elapsed() >= GRACE)
     }
@@ -48,7 +48,7 @@ impl Receiving {
     pub(super) fn begin(&self, snapshot: &Checkpoint, n_lacking: u64) {
         let mut last = self.last.lock();
         let before = last.take();
-        *last = Some(Attempt {
+        *last = Some(SnapshotAttempt {
             next_index: snapshot.next_index(),
             n_appended: snapshot.n_appended,
             n_lacking,
@@ -102,7 +102,7 @@ impl Receiving {
     /// The progress or the failure of a snapshot that is ahead of the applied entries, for the operator.
     pub(crate) fn status(&self, next_index: u64) -> Option<String> {
         let last = self.last.lock();
-        let Attempt { n_lacking, n_copied, since, failure, .. } =
+        let SnapshotAttempt { n_lacking, n_copied, since, failure, .. } =
             last.as_ref().filter(|last| last.next_index > next_index)?;
         let progress =
             format!("it catches up by a snapshot, and has {n_copied} of {n_lacking} records");

@@ -14,7 +14,7 @@ use crate::wire::peers::{self, cursor_update};
 use crate::wire::v1;
 
 #[derive(Debug)]
-pub(crate) enum Request {
+pub(crate) enum LeaderRequest {
     Append {
         log: LogRef,
         append: Append,
@@ -52,20 +52,20 @@ pub(crate) enum Request {
     },
 }
 
-impl Request {
+impl LeaderRequest {
     /// The expected offset of a conditional append, or of a chunk.
     pub(crate) fn expected_offset(&self) -> Option<Offset> {
-        if let Request::Restore(RestoreStep::Append(.., chunk)) = self {
+        if let LeaderRequest::Restore(RestoreStep::Append(.., chunk)) = self {
             return Some(chunk.head().start);
         }
-        let Request::Append { append, .. } = self else { return None };
+        let LeaderRequest::Append { append, .. } = self else { return None };
         let Records::Separate(batch) = &append.records else { return None };
         batch.expected_offset
     }
 
     pub(crate) fn to_message(&self) -> peers::Proposal {
         match self {
-            Request::Append { log, append } => peers::Proposal {
+            LeaderRequest::Append { log, append } => peers::Proposal {
                 record_limit: append.record_limit,
                 records: append.clone().into_batch().records.into_iter().map(Into::into).collect(),
                 expected_offset: self.expected_offset().map(|offset| offset.0),
@@ -80,18 +80,18 @@ impl Request {
                 }),
                 ..peers::Proposal::default()
             },
-            Request::Change(change) => {
+            LeaderRequest::Change(change) => {
                 peers::Proposal { change: from_change(change), ..peers::Proposal::default() }
             }
-            Request::Topic(change) => {
+            LeaderRequest::Topic(change) => {
                 peers::Proposal { topic: Some(from_topic(change)), ..peers::Proposal::default() }
             }
-            Request::Restore(step) => from_restore(step),
-            Request::Access(change) => peers::Proposal {
+            LeaderRequest::Restore(step) => from_restore(step),
+            LeaderRequest::Access(change) => peers::Proposal {
                 access: Some(change.encode().into()),
                 ..peers::Proposal::default()
             },
-            Request::Transaction {
+            LeaderRequest::Transaction {
                 term: None,
                 id,
                 change: TransactionChange::Abort { started_us: None, new_producer_id },
@@ -99,42 +99,42 @@ impl Request {
                 let abort = peers::Abort { id: id.clone(), new_producer_id: *new_producer_id };
                 peers::Proposal { abort: Some(abort), ..peers::Proposal::default() }
             }
-            Request::AsLeader { .. }
-            | Request::Transaction { .. }
-            | Request::Remove { .. }
-            | Request::Evict { .. } => peers::Proposal::default(),
+            LeaderRequest::AsLeader { .. }
+            | LeaderRequest::Transaction { .. }
+            | LeaderRequest::Remove { .. }
+            | LeaderRequest::Evict { .. } => peers::Proposal::default(),
         }
     }
 
     /// `None` if the message is malformed.
-    pub(crate) fn of_message(message: peers::Proposal) -> Option<Request> {
+    pub(crate) fn of_message(message: peers::Proposal) -> Option<LeaderRequest> {
         if let Some(change) = message.change {
-            return to_change(change).map(Request::Change);
+            return to_change(change).map(LeaderRequest::Change);
         }
         if let Some(change) = message.access {
-            return AccessChange::decode(&change).map(Request::Access);
+            return AccessChange::decode(&change).map(LeaderRequest::Access);
         }
         if let Some(request) = message.begin_restore {
-            return Some(Request::Restore(RestoreStep::Begin(request.parse().ok()?)));
+            return Some(LeaderRequest::Restore(RestoreStep::Begin(request.parse().ok()?)));
         }
         if let Some(chunk) = message.chunk {
-            return chunk.parse().ok().map(Request::Restore);
+            return chunk.parse().ok().map(LeaderRequest::Restore);
         }
         if let Some(request) = message.publish_restore {
-            return Some(Request::Restore(RestoreStep::Publish(request.parse().ok()?)));
+            return Some(LeaderRequest::Restore(RestoreStep::Publish(request.parse().ok()?)));
         }
         if let Some(request) = message.replace_topics {
-            return Some(Request::Restore(RestoreStep::Swap(request.parse().ok()?)));
+            return Some(LeaderRequest::Restore(RestoreStep::Swap(request.parse().ok()?)));
         }
         if let Some(request) = message.cancel_restore {
-            return Some(Request::Restore(RestoreStep::Cancel(request.parse().ok()?)));
+            return Some(LeaderRequest::Restore(RestoreStep::Cancel(request.parse().ok()?)));
         }
         if let Some(change) = message.topic {
-            return to_topic(&change).map(Request::Topic);
+            return to_topic(&change).map(LeaderRequest::Topic);
         }
         if let Some(peers::Abort { id, new_producer_id }) = message.abort {
             let change = TransactionChange::Abort { started_us: None, new_producer_id };
-            return Some(Request::Transaction { term: None, id, change });
+            return Some(LeaderRequest::Transaction { term: None, id, change });
         }
 
         let producer = match message.producer {
@@ -147,7 +147,7 @@ impl Request {
         };
         let mut append = Append::new(Records::Separate(batch), producer);
         append.record_limit = message.record_limit;
-        Some(Request::Append { log: to_log(message.log)?, append })
+        Some(LeaderRequest::Append { log: to_log(message.log)?, append })
     }
 }
 

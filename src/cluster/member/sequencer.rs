@@ -25,7 +25,7 @@ use super::config::NodeLimits;
 use super::decider::Decider;
 use super::disk::{Claimant, Disk, Reservation};
 use super::outcome::Outcome;
-use super::request::Request;
+use super::request::LeaderRequest;
 use crate::cluster::raft::{Consensus, ProposeError};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::error::StableCode;
@@ -83,7 +83,7 @@ pub(crate) struct Sequencer {
 
 /// A request, and the channel for its outcome.
 struct Proposal {
-    request: Arc<Request>,
+    request: Arc<LeaderRequest>,
     /// The approximate number of bytes that the request adds to its round.
     n_bytes: u64,
     outcome: oneshot::Sender<Outcome>,
@@ -137,12 +137,12 @@ impl Sequencer {
     /// Requests are decided in call order, whether or not the returned future is polled.
     pub(crate) fn submit(
         &self,
-        request: Arc<Request>,
+        request: Arc<LeaderRequest>,
     ) -> impl Future<Output = Outcome> + Send + use<> {
         let (outcome, decided) = oneshot::channel();
         let proposed = self.measure(&request).map(|n_bytes| {
             let content_bytes = match &*request {
-                Request::Append { append, .. } => append.size.content_bytes,
+                LeaderRequest::Append { append, .. } => append.size.content_bytes,
                 _ => 0,
             };
             self.pending_bytes.fetch_add(content_bytes, Ordering::Relaxed);
@@ -166,9 +166,9 @@ impl Sequencer {
     }
 
     /// The bytes that a request adds to its round. Rejects what no state of the logs can make acceptable.
-    fn measure(&self, request: &Request) -> Result<u64, ServiceError> {
+    fn measure(&self, request: &LeaderRequest) -> Result<u64, ServiceError> {
         let n_bytes = match request {
-            Request::Append { append, .. } => match &append.records {
+            LeaderRequest::Append { append, .. } => match &append.records {
                 Records::Separate(batch) if batch.records.is_empty() => {
                     return Err(LogError::EmptyBatch.into());
                 }
@@ -180,12 +180,14 @@ impl Sequencer {
                 // A stored batch adds far less to its round than its content.
                 Records::Storable(_) => append.size.memory_bytes,
             },
-            Request::Change(Change::SetCursors(updates)) => CURSOR_BYTES * updates.len() as u64,
-            Request::AsLeader {
+            LeaderRequest::Change(Change::SetCursors(updates)) => {
+                CURSOR_BYTES * updates.len() as u64
+            }
+            LeaderRequest::AsLeader {
                 change: Change::SetGroup(_, Some(state)) | Change::UpdateGroup(_, state),
                 ..
             } => state.len() as u64,
-            Request::AsLeader {
+            LeaderRequest::AsLeader {
                 change: Change::Group(_, GroupChange::Commit { updates, .. }),
                 ..
             } => {
@@ -194,37 +196,38 @@ impl Sequencer {
                 let note_bytes: usize = notes.map(String::len).sum();
                 note_bytes as u64 + BARE_CURSOR_BYTES * updates.len() as u64
             }
-            Request::Restore(RestoreStep::Append(.., chunk)) => {
+            LeaderRequest::Restore(RestoreStep::Append(.., chunk)) => {
                 FRAME_BYTES + chunk.frames().len() as u64
             }
             // A topic may have thousands of logs, so it gets a round of its own.
-            Request::Topic(_) | Request::Restore(_) => SHARED_BYTES,
+            LeaderRequest::Topic(_) | LeaderRequest::Restore(_) => SHARED_BYTES,
             // A filter may select all rules.
-            Request::Access(_) => SHARED_BYTES,
-            Request::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
+            LeaderRequest::Access(_) => SHARED_BYTES,
+            LeaderRequest::Change(Change::Group(_, GroupChange::Reset { offsets, .. })) => {
                 BARE_CURSOR_BYTES * offsets.len() as u64
             }
-            Request::Transaction {
-                change: TransactionChange::SetCursors { cursors, .. }, ..
+            LeaderRequest::Transaction {
+                change: TransactionChange::SetCursors { cursors, .. },
+                ..
             } => {
                 let note_bytes: usize = cursors.iter().map(|(_, cursor)| cursor.note.len()).sum();
                 note_bytes as u64 + BARE_CURSOR_BYTES * cursors.len() as u64
             }
-            Request::Transaction { change: TransactionChange::Join { logs, .. }, .. } => {
+            LeaderRequest::Transaction { change: TransactionChange::Join { logs, .. }, .. } => {
                 CURSOR_BYTES + 2 * BARE_CURSOR_BYTES * logs.len() as u64
             }
-            Request::Change(_)
-            | Request::AsLeader { .. }
-            | Request::Transaction { .. }
-            | Request::Evict { .. }
-            | Request::Remove { .. } => CURSOR_BYTES,
+            LeaderRequest::Change(_)
+            | LeaderRequest::AsLeader { .. }
+            | LeaderRequest::Transaction { .. }
+            | LeaderRequest::Evict { .. }
+            | LeaderRequest::Remove { .. } => CURSOR_BYTES,
         };
 
         // The other requests may be what frees space.
         let needs_space = match request {
-            Request::Append { .. } | Request::Change(Change::Create { .. }) => true,
-            Request::Topic(change) => change.n_partitions().is_some(),
-            Request::Restore(step) => step.needs_space(),
+            LeaderRequest::Append { .. } | LeaderRequest::Change(Change::Create { .. }) => true,
+            LeaderRequest::Topic(change) => change.n_partitions().is_some(),
+            LeaderRequest::Restore(step) => step.needs_space(),
             _ => false,
         };
         if needs_space && let Some(rejection) = self.disk.rejection_as_leader() {
@@ -340,17 +343,21 @@ impl Rounds {
 
     async fn gather(&mut self, mut proposal: Proposal, disk: &Arc<Disk>) {
         let growth = match *proposal.request {
-            Request::Restore(RestoreStep::Begin(ref logs)) => {
+            LeaderRequest::Restore(RestoreStep::Begin(ref logs)) => {
                 Growth { n_logs: logs.len() as u64, ..Growth::default() }
             }
-            Request::Restore(RestoreStep::Append(.., ref chunk)) => Growth {
+            LeaderRequest::Restore(RestoreStep::Append(.., ref chunk)) => Growth {
                 frame_bytes: proposal.n_bytes,
                 n_logs: (!chunk.is_plain()).into(),
                 ..Growth::default()
             },
-            Request::Append { .. } => Growth { frame_bytes: proposal.n_bytes, ..Growth::default() },
-            Request::Change(Change::Create { .. }) => Growth { n_logs: 1, ..Growth::default() },
-            Request::Topic(ref change) => {
+            LeaderRequest::Append { .. } => {
+                Growth { frame_bytes: proposal.n_bytes, ..Growth::default() }
+            }
+            LeaderRequest::Change(Change::Create { .. }) => {
+                Growth { n_logs: 1, ..Growth::default() }
+            }
+            LeaderRequest::Topic(ref change) => {
                 let catalog = self.consensus.replica().whole_catalog();
                 Growth {
                     n_logs: catalog.n_new_logs(change, self.limits.max_logs),
@@ -530,8 +537,8 @@ impl Pauses {
     }
 
     /// The outcome of a request, if it is an append to a paused log.
-    pub(super) fn rejection(&self, request: &Request) -> Option<Outcome> {
-        let Request::Append { log: (name, id), .. } = request else { return None };
+    pub(super) fn rejection(&self, request: &LeaderRequest) -> Option<Outcome> {
+        let LeaderRequest::Append { log: (name, id), .. } = request else { return None };
         self.check(name, *id).err().map(|error| Outcome::Rejected(error.into()))
     }
 
@@ -539,8 +546,8 @@ impl Pauses {
     ///
     /// A swap that succeeds pauses the replaced logs, too. Until it is applied, appends still find those. They have to
     /// fail at once, or a Kafka connection's next batch could reach the new log before their retry does.
-    pub(super) fn update(&self, request: &Request, outcome: &Outcome) {
-        let Request::Restore(RestoreStep::Swap(swap)) = request else { return };
+    pub(super) fn update(&self, request: &LeaderRequest, outcome: &Outcome) {
+        let LeaderRequest::Restore(RestoreStep::Swap(swap)) = request else { return };
         let pauses = match outcome {
             Outcome::Rejected(error) => swap.may_pause && error.code == StableCode::TopicBusy,
             _ => matches!(outcome, Outcome::Changed(_)),
@@ -583,7 +590,7 @@ mod tests {
         };
         let append = Append::new(Records::Separate(Batch::of(NewRecord::new("paid"))), None);
         let outcome =
-            sequencer.submit(Arc::new(Request::Append { log: Default::default(), append }));
+            sequencer.submit(Arc::new(LeaderRequest::Append { log: Default::default(), append }));
         assert!(timeout(Duration::from_secs(31), outcome).await.is_err());
         assert!(waits.problem().is_some());
         drop(undecided);
@@ -597,7 +604,7 @@ mod tests {
         let sequencer = Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
         let batch = Batch::of(NewRecord::new("paid"));
         let producer = Producer::key("", b"7").ok();
-        let request = Arc::new(Request::Append {
+        let request = Arc::new(LeaderRequest::Append {
             log: Default::default(),
             append: Append::new(Records::Separate(batch), producer),
         });
@@ -651,9 +658,9 @@ mod tests {
         }
     }
 
-    fn append_request() -> Arc<Request> {
+    fn append_request() -> Arc<LeaderRequest> {
         let append = Append::new(Records::Separate(Batch::of(NewRecord::new("a record"))), None);
-        Arc::new(Request::Append { log: Default::default(), append })
+        Arc::new(LeaderRequest::Append { log: Default::default(), append })
     }
 
     #[tokio::test]

@@ -86,7 +86,7 @@ impl Member {
     /// Copies all logs. Returns the snapshot without the records that the cluster has removed meanwhile.
     async fn copy_all(&self, mut snapshot: Checkpoint, leader: u64) -> Result<Checkpoint, Status> {
         let accepts_batches = snapshot.catalog.uses(StoredFeature::CompressedBatches);
-        let source = Source {
+        let source = SnapshotSource {
             peer: leader,
             next_index: snapshot.next_index(),
             accepts_batches,
@@ -126,7 +126,11 @@ impl Member {
 
     /// Fences this node unless the snapshot continues its logs. The copy would otherwise follow records that only this
     /// node has, and no later comparison would show that.
-    async fn check_history(&self, snapshot: &Checkpoint, source: Source) -> Result<(), Status> {
+    async fn check_history(
+        &self,
+        snapshot: &Checkpoint,
+        source: SnapshotSource,
+    ) -> Result<(), Status> {
         let differs = |(id, log): (&LogId, _)| self.last_record_differs(source, *id, log);
         let extents = snapshot.logs.iter().map(|(id, log)| (id, log.extent));
         if self.consensus.replica().is_contradicted_by(snapshot)
@@ -140,7 +144,7 @@ impl Member {
     /// Whether a log that has grown to `later` has another record where this node's copy ends.
     async fn last_record_differs(
         &self,
-        mut source: Source,
+        mut source: SnapshotSource,
         id: LogId,
         later: Extent,
     ) -> Result<bool, Status> {
@@ -158,7 +162,7 @@ impl Member {
     /// Copies the outcomes of one log, and returns the part of its extent for which they are complete.
     async fn copy_outcomes(
         &self,
-        mut source: Source,
+        mut source: SnapshotSource,
         entry: LogEntry,
         extent: Extent,
     ) -> Result<(LogId, Extent), Status> {
@@ -171,7 +175,7 @@ impl Member {
     /// Copies one log, and returns what is left of its extent.
     async fn copy_log(
         &self,
-        mut source: Source,
+        mut source: SnapshotSource,
         catalog: &Arc<Catalog>,
         entry: LogEntry,
         mut extent: Extent,
@@ -207,7 +211,7 @@ impl Member {
     /// Fetches what a copy lacks, and closes it.
     async fn fill(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         id: LogId,
         mut copy: LogCopy,
     ) -> Result<Filled, Status> {
@@ -257,7 +261,7 @@ impl Member {
 
     async fn fetch_missing(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         id: LogId,
         missing: Range<Offset>,
     ) -> Result<Option<peers::Frames>, Status> {
@@ -297,7 +301,7 @@ const PEER_UNAVAILABLE: &str = "the peer is unavailable";
 
 /// Where a snapshot comes from.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Source {
+pub(super) struct SnapshotSource {
     /// The peer that is asked first: the leader, until another one has to step in.
     pub(super) peer: u64,
     /// The index after the snapshot.
@@ -308,7 +312,7 @@ pub(super) struct Source {
     pub(super) accepts_fast_codecs: bool,
 }
 
-impl Source {
+impl SnapshotSource {
     fn request(self, id: LogId, range: Range<Offset>) -> FramesRequest {
         FramesRequest {
             log: id.0,
@@ -395,7 +399,7 @@ impl Member {
     /// times, so a copy that alternates between them may never end.
     pub(super) async fn fetch(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         id: LogId,
         range: Range<Offset>,
     ) -> Result<peers::Frames, Status> {
@@ -405,7 +409,7 @@ impl Member {
     /// The producer table of a log that has reached `end`.
     async fn fetch_producers(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         id: LogId,
         end: Offset,
     ) -> Result<Vec<u8>, Status> {
@@ -416,7 +420,7 @@ impl Member {
     /// A log's outcomes, from a peer that has applied the snapshot. `None` if the cluster has deleted the log.
     async fn fetch_outcomes(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         id: LogId,
     ) -> Result<Option<Outcomes>, Status> {
         let snapshot_next_index = source.next_index;
@@ -432,7 +436,7 @@ impl Member {
 
     async fn fetch_frames(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         request: FramesRequest,
     ) -> Result<peers::Frames, Status> {
         let call = move |mut client: PeersClient<Channel>, route| async move {
@@ -443,7 +447,7 @@ impl Member {
 
     async fn fetch_from_any<T, F: Future<Output = Result<Response<T>, Status>>>(
         &self,
-        source: &mut Source,
+        source: &mut SnapshotSource,
         call: impl Fn(PeersClient<Channel>, Option<Route>) -> F + Copy,
     ) -> Result<T, Status> {
         let first = source.peer;
@@ -509,7 +513,7 @@ mod tests {
             ..peers::NodeInfo::default()
         };
         member.links.peer_table.note_gossip(peer.clone());
-        let source = &mut Source {
+        let source = &mut SnapshotSource {
             peer: peer.id,
             next_index: 1,
             accepts_batches: false,

@@ -123,7 +123,7 @@ pub(crate) fn append(wal: &MemberLog, entries: &[EntryOf<Types>]) -> Result<(), 
                 Payload::Batch { records: record.as_slice(), expected_offset: None }
             }
         };
-        wal::Entry { id: entry_id(entry.log_id), payload }
+        wal::NewEntry { id: entry_id(entry.log_id), payload }
     });
     wal.append(&entries.collect::<Vec<_>>()).map(drop)
 }

@@ -13,7 +13,7 @@ use tonic::Streaming;
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::{Outcome, from_response};
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::peers::channels::Lane;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
 use crate::cluster::raft::Consensus;
@@ -57,7 +57,7 @@ impl Forward {
     /// stuck; then nothing was sent.
     pub(crate) async fn send(
         &mut self,
-        request: &Request,
+        request: &LeaderRequest,
         trace: TraceContext,
     ) -> Option<impl Future<Output = Outcome> + Send + use<>> {
         let TraceContext { traceparent, tracestate } = trace;

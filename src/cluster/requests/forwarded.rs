@@ -10,7 +10,7 @@ use tracing::Instrument;
 use super::forward::OutcomeFuture;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::service::ServiceError;
 use crate::telemetry::{Protocol, TraceContext, request_span};
 use crate::wire::peers::{self, Route};
@@ -65,7 +65,7 @@ impl Forwarded {
         let traceparent = std::mem::take(&mut proposal.traceparent);
         TraceContext { traceparent, tracestate: std::mem::take(&mut proposal.tracestate) }
             .continue_in(&span);
-        let Some(request) = Request::of_message(proposal) else {
+        let Some(request) = LeaderRequest::of_message(proposal) else {
             let message = "a forwarded request is malformed".to_owned();
             return Box::pin(async { Outcome::Rejected(ServiceError::internal(message)) });
         };

@@ -8,7 +8,7 @@ use tonic::{Code, Status};
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::peers::channels::Lane;
-use crate::log::{Fate, Frames, LogError, LogId, Offset, Outcomes, PackStatus};
+use crate::log::{Frames, LogError, LogId, Offset, Outcomes, PackStatus, RecordOutcome};
 use crate::service::{Chunk, Record, ScanLimits};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
@@ -145,9 +145,9 @@ fn first_chunk(frames: &Frames, outcomes: &Outcomes, limits: ScanLimits) -> Opti
     for record in frames.records() {
         let record = record?;
         match outcomes.fate(record.transaction()) {
-            Fate::Committed => {}
-            Fate::Aborted => continue,
-            Fate::Undecided => return None,
+            RecordOutcome::Committed => {}
+            RecordOutcome::Aborted => continue,
+            RecordOutcome::Undecided => return None,
         }
         let record = Record::from(record.to_record());
         n_bytes += record.memory_bytes();

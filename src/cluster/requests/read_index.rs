@@ -24,7 +24,7 @@ const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 /// A read that waits until its deadline.
-struct Reader {
+struct WaitingRead {
     deadline: Instant,
     confirmed: oneshot::Sender<()>,
 }
@@ -32,7 +32,7 @@ struct Reader {
 /// The queue of reads that wait for a read index.
 pub(crate) struct ReadIndex {
     member: Member,
-    readers: mpsc::UnboundedSender<Reader>,
+    readers: mpsc::UnboundedSender<WaitingRead>,
 }
 
 impl ReadIndex {
@@ -53,7 +53,7 @@ impl ReadIndex {
         }
         let deadline = Instant::now() + WAIT;
         let (reader, confirmed) = oneshot::channel();
-        let reader = Reader { deadline, confirmed: reader };
+        let reader = WaitingRead { deadline, confirmed: reader };
         self.readers.send(reader).map_err(|_| ServiceError::closed())?;
         if let Ok(Ok(())) = timeout_at(deadline, confirmed).await {
             return Ok(());
@@ -65,7 +65,7 @@ impl ReadIndex {
     }
 }
 
-async fn serve_readers(member: Member, mut readers: mpsc::UnboundedReceiver<Reader>) {
+async fn serve_readers(member: Member, mut readers: mpsc::UnboundedReceiver<WaitingRead>) {
     while let Some(first) = readers.recv().await {
         let mut waiting = vec![first];
         while let Ok(reader) = readers.try_recv() {

@@ -16,7 +16,7 @@ use tracing::Span;
 use super::forward::{Forward, InFlight, OutcomeFuture};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::log::{Appended, Durability};
 use crate::service::vitals::RequestWait;
 use crate::service::{AppendSpan, AppendStats, Meter, Receipt, Ticket};
@@ -38,7 +38,7 @@ const MAX_IN_FLIGHT: usize = 4096;
 
 /// A request that a client waits for.
 pub(crate) struct Submission {
-    pub(crate) request: Arc<Request>,
+    pub(crate) request: Arc<LeaderRequest>,
     /// When it stops waiting for a leader.
     pub(crate) deadline: Instant,
     pub(crate) reply: Reply,
@@ -242,7 +242,7 @@ impl Submission {
             // The client may have gone.
             Reply::Change(client) => return drop(client.send(outcome)),
         };
-        let (&Outcome::Appended { first, is_duplicate }, Request::Append { append, .. }) =
+        let (&Outcome::Appended { first, is_duplicate }, LeaderRequest::Append { append, .. }) =
             (&outcome, &*self.request)
         else {
             return ticket.answer.give(Err(outcome.into_error()));
@@ -283,7 +283,7 @@ mod tests {
         for number in 0..n_batches {
             let batch = Batch::of(NewRecord::new(number.to_string()));
             let (ticket, pending) = queue.admit(batch.size(), None).await.expect("capacity");
-            let request = Arc::new(Request::Append {
+            let request = Arc::new(LeaderRequest::Append {
                 log: Default::default(),
                 append: Append::new(Records::Separate(batch), None),
             });

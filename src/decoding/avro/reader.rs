@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::link::{AvroSchema, TypeId};
 use super::logical::BytesAs;
-use super::types::{Field, Type};
+use super::types::{AvroField, Type};
 use crate::decoding::error::{DecodeError, Result, mismatch};
 use crate::decoding::json::{Json, check_depth};
 use crate::decoding::reading::{Branch, Reading, Style};
@@ -20,7 +20,7 @@ pub(in crate::decoding) fn decode(
     bytes: &[u8],
     style: Style,
 ) -> Result<Reading> {
-    let mut reader = Reader {
+    let mut reader = AvroReader {
         schema,
         style,
         document: 0,
@@ -32,7 +32,7 @@ pub(in crate::decoding) fn decode(
         branch_bytes: 0,
     };
     reader.value_in(schema.root, 0)?;
-    let Reader { rest, json, type_name, branches, .. } = reader;
+    let AvroReader { rest, json, type_name, branches, .. } = reader;
     if !rest.is_empty() {
         let n_read = bytes.len() - rest.len();
         return Err(mismatch(format!("the schema covers only {n_read} of its bytes")));
@@ -61,7 +61,7 @@ pub(in crate::decoding) fn decode_framed(
     Ok(Reading { json, ..Reading::default() })
 }
 
-struct Reader<'a> {
+struct AvroReader<'a> {
     schema: &'a AvroSchema,
     style: Style,
     /// The document that indexes of types refer to now, and its types.
@@ -75,7 +75,7 @@ struct Reader<'a> {
     branch_bytes: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> AvroReader<'a> {
     /// Reads a value whose type may be in another document.
     fn value_in(&mut self, id: TypeId, depth: usize) -> Result<()> {
         let document = std::mem::replace(&mut self.document, id.document);
@@ -179,7 +179,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn record(&mut self, name: &Arc<str>, fields: &[Field], depth: usize) -> Result<()> {
+    fn record(&mut self, name: &Arc<str>, fields: &[AvroField], depth: usize) -> Result<()> {
         if depth == 0 {
             self.type_name = Some(Arc::clone(name));
         }

@@ -53,7 +53,7 @@ pub(super) enum Type {
     },
     Record {
         name: Arc<str>,
-        fields: Vec<Field>,
+        fields: Vec<AvroField>,
         /// Whether this is Debezium's pair of a scale and a value.
         is_decimal: bool,
     },
@@ -62,7 +62,7 @@ pub(super) enum Type {
 }
 
 #[derive(Debug)]
-pub(super) struct Field {
+pub(super) struct AvroField {
     /// The name as a string of JSON, and a colon.
     pub(super) label: String,
     pub(super) type_index: usize,
@@ -70,7 +70,7 @@ pub(super) struct Field {
 
 type Object = Map<String, Value>;
 
-impl Field {
+impl AvroField {
     /// The name. Avro allows no character in it that JSON would escape.
     pub(super) fn name(&self) -> &str {
         &self.label[1..self.label.len() - 2]
@@ -235,7 +235,7 @@ impl Parser {
             _ => {
                 let namespace = name.rsplit_once('.').map_or("", |(namespace, _)| namespace);
                 let fields = list(object, "fields")?.iter().map(|it| self.field(it, namespace));
-                let fields: Vec<Field> = fields.collect::<Result<_>>()?;
+                let fields: Vec<AvroField> = fields.collect::<Result<_>>()?;
                 let is_decimal =
                     is_variable_decimal(&name, object) && self.are_scale_and_value(&fields);
                 Type::Record { name, fields, is_decimal }
@@ -244,15 +244,15 @@ impl Parser {
         Ok(index)
     }
 
-    fn are_scale_and_value(&self, fields: &[Field]) -> bool {
+    fn are_scale_and_value(&self, fields: &[AvroField]) -> bool {
         let types = Vec::from_iter(fields.iter().map(|it| &self.document.types[it.type_index]));
         matches!(types[..], [Type::Int(_), Type::Bytes(_)])
     }
 
-    fn field(&mut self, field: &Value, namespace: &str) -> Result<Field> {
+    fn field(&mut self, field: &Value, namespace: &str) -> Result<AvroField> {
         let field = field.as_object().ok_or_else(|| invalid("a field has to be an object"))?;
         let label = format!("{}:", Value::from(name_of(field)?));
-        Ok(Field { label, type_index: self.any(attribute(field, "type")?, namespace)? })
+        Ok(AvroField { label, type_index: self.any(attribute(field, "type")?, namespace)? })
     }
 }
 

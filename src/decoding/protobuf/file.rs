@@ -25,7 +25,7 @@ pub(crate) struct ProtoFile {
     pub(crate) messages: Vec<Message>,
     pub(crate) enums: Vec<Enum>,
     /// Each field that the file adds to a message, after that message.
-    pub(super) extensions: Vec<(TypeName, Field)>,
+    pub(super) extensions: Vec<(TypeName, ProtoField)>,
     /// The names that the file uses without defining them, as they are written.
     pub(super) externals: Vec<String>,
 }
@@ -61,7 +61,7 @@ pub(super) enum TypeName {
 pub(crate) struct Message {
     pub(crate) full_name: Arc<str>,
     /// Sorted by their numbers.
-    pub(crate) fields: Vec<Field>,
+    pub(crate) fields: Vec<ProtoField>,
     /// The numbers of the fields that were removed.
     pub(super) reserved: Vec<Range<i32>>,
     pub(super) nested: Scope,
@@ -79,7 +79,7 @@ pub(crate) struct Enum {
 }
 
 #[derive(Debug)]
-pub(crate) struct Field {
+pub(crate) struct ProtoField {
     /// The name in JSON.
     pub(crate) name: String,
     pub(crate) number: u32,
@@ -195,7 +195,7 @@ impl ProtoFile {
 }
 
 impl Message {
-    pub(crate) fn field(&self, number: u32) -> Option<&Field> {
+    pub(crate) fn field(&self, number: u32) -> Option<&ProtoField> {
         let index = self.fields.binary_search_by_key(&number, |field| field.number).ok()?;
         Some(&self.fields[index])
     }
@@ -211,7 +211,7 @@ impl Message {
     }
 }
 
-impl Field {
+impl ProtoField {
     pub(crate) const fn is_group(&self) -> bool {
         matches!(self.kind, FieldKind::Group(_))
     }
@@ -289,7 +289,7 @@ impl<'a> Builder<'a> {
     fn add_fields(&mut self, index: usize) -> Result<()> {
         let descriptor = self.descriptors[index];
         let fields = descriptor.field.iter().map(|field| self.field(Some(index), field));
-        let mut fields: Vec<Field> = fields.collect::<Result<_>>()?;
+        let mut fields: Vec<ProtoField> = fields.collect::<Result<_>>()?;
         fields.sort_by_key(|field| field.number);
         let message = &mut self.file.messages[index];
         message.fields = fields;
@@ -318,7 +318,7 @@ impl<'a> Builder<'a> {
     ) -> Result<()> {
         // Extensions of Protobuf's own messages define options.
         for descriptor in fields.iter().filter(|it| !it.extendee().contains("google.protobuf.")) {
-            let field = Field {
+            let field = ProtoField {
                 name: format!("[{}]", self.full_name(parent, descriptor.name())?),
                 oneof: None,
                 is_optional: true,
@@ -335,7 +335,7 @@ impl<'a> Builder<'a> {
         &mut self,
         parent: Option<usize>,
         descriptor: &'a FieldDescriptorProto,
-    ) -> Result<Field> {
+    ) -> Result<ProtoField> {
         // The parser leaves out the type of a field that names one.
         let kind = match descriptor.r#type.and_then(|number| Type::try_from(number).ok()) {
             None | Some(Type::Message | Type::Enum) => {
@@ -344,7 +344,7 @@ impl<'a> Builder<'a> {
             Some(Type::Group) => FieldKind::Group(self.type_name(parent, descriptor.type_name())?),
             Some(scalar) => FieldKind::Scalar(scalar),
         };
-        Ok(Field {
+        Ok(ProtoField {
             name: descriptor.name().to_owned(),
             number: descriptor.number().cast_unsigned(),
             kind,

@@ -11,7 +11,7 @@ use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{FieldDescriptorProto, FileDescriptorProto};
 use protox::file::{FileResolver, GoogleFileResolver};
 
-use super::file::{Declared, Enum, Field, FieldKind, Message, ProtoFile, TypeName, qualified};
+use super::file::{Declared, Enum, FieldKind, Message, ProtoField, ProtoFile, TypeName, qualified};
 use crate::decoding::error::{DecodeError, Result, invalid};
 use crate::decoding::limits::{Lookups, MAX_REFERENCES};
 
@@ -254,7 +254,11 @@ impl ProtoSchema {
     }
 
     /// A field or an extension of a message, with its type.
-    pub(crate) fn field(&self, id: MessageId, number: u32) -> Result<Option<(&Field, Kind<'_>)>> {
+    pub(crate) fn field(
+        &self,
+        id: MessageId,
+        number: u32,
+    ) -> Result<Option<(&ProtoField, Kind<'_>)>> {
         if let Some(field) = self.message(id).field(number) {
             return Ok(Some((field, self.kind(id.file, field))));
         }
@@ -267,7 +271,7 @@ impl ProtoSchema {
     }
 
     /// The type of a field that is declared in `file`.
-    pub(crate) fn kind(&self, file: usize, field: &Field) -> Kind<'_> {
+    pub(crate) fn kind(&self, file: usize, field: &ProtoField) -> Kind<'_> {
         match field.kind {
             FieldKind::Scalar(scalar) => Kind::Scalar(scalar),
             FieldKind::Named(name) | FieldKind::Group(name) => self.resolve(file, name),
@@ -275,7 +279,10 @@ impl ProtoSchema {
     }
 
     /// The fields that a file adds to messages, each after its message.
-    pub(crate) fn extensions_of(&self, file: usize) -> impl Iterator<Item = (MessageId, &Field)> {
+    pub(crate) fn extensions_of(
+        &self,
+        file: usize,
+    ) -> impl Iterator<Item = (MessageId, &ProtoField)> {
         self.files[file].extensions.iter().filter_map(move |(extended, field)| {
             let Kind::Message(message) = self.resolve(file, *extended) else { return None };
             Some((message, field))

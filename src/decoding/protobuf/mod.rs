@@ -14,7 +14,7 @@ mod source;
 mod well_known;
 mod wire;
 
-pub(crate) use self::file::{Field, Message, ProtoFile, qualified};
+pub(crate) use self::file::{Message, ProtoField, ProtoFile, qualified};
 pub(super) use self::indexes::decode_framed;
 pub(super) use self::link::Rank;
 pub(crate) use self::link::{Kind, MessageId, ProtoSchema};

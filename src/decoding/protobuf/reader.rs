@@ -10,7 +10,7 @@ use std::sync::Arc;
 use prost::encoding::WireType;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
-use super::file::{Field, FieldKind};
+use super::file::{FieldKind, ProtoField};
 use super::link::{BUILT_IN, Kind, MessageId, ProtoSchema};
 use super::well_known::{self, Form};
 use super::wire::{self, Raw};
@@ -35,7 +35,7 @@ pub(in crate::decoding) fn decode(
 ) -> Result<Reading> {
     let read = |prints_defaults| {
         let json = Json::for_record(bytes);
-        let mut reader = Reader {
+        let mut reader = ProtobufReader {
             schema,
             prints_defaults,
             json,
@@ -44,7 +44,7 @@ pub(in crate::decoding) fn decode(
             caveats: Vec::new(),
         };
         reader.message(id, bytes, 0)?;
-        let Reader { json, warning, caveats, .. } = reader;
+        let ProtobufReader { json, warning, caveats, .. } = reader;
         Ok(Reading { json: json.finish()?, warning, caveats, ..Reading::default() })
     };
     let mut reading = read(style.prints_defaults)?;
@@ -57,14 +57,14 @@ pub(in crate::decoding) fn decode(
 
 /// One value of a field.
 #[derive(Clone, Copy)]
-struct Entry<'a> {
-    field: &'a Field,
+struct FieldValue<'a> {
+    field: &'a ProtoField,
     kind: Kind<'a>,
     /// `None` if the entry is only there to get the field printed.
     raw: Option<Raw<'a>>,
 }
 
-impl Entry<'_> {
+impl FieldValue<'_> {
     /// Whether the field is printed whenever it is set, and never otherwise.
     const fn has_presence(&self) -> bool {
         !self.field.is_repeated && (self.field.is_optional || matches!(self.kind, Kind::Message(_)))
@@ -81,12 +81,12 @@ impl Entry<'_> {
 }
 
 /// The value of a singular field: the last one, or else the default.
-fn last<'a>(entries: &[Entry<'a>], number: u32) -> Raw<'a> {
+fn last<'a>(entries: &[FieldValue<'a>], number: u32) -> Raw<'a> {
     let mut of_field = entries.iter().rev().filter(|entry| entry.field.number == number);
     of_field.find_map(|entry| entry.raw).unwrap_or_default()
 }
 
-struct Reader<'a> {
+struct ProtobufReader<'a> {
     schema: &'a ProtoSchema,
     prints_defaults: bool,
     json: Json,
@@ -95,9 +95,14 @@ struct Reader<'a> {
     caveats: Vec<Caveat>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> ProtobufReader<'a> {
     /// Splits a message into its values, in their order.
-    fn split(&mut self, id: MessageId, mut rest: &'a [u8], depth: usize) -> Result<Vec<Entry<'a>>> {
+    fn split(
+        &mut self,
+        id: MessageId,
+        mut rest: &'a [u8],
+        depth: usize,
+    ) -> Result<Vec<FieldValue<'a>>> {
         let name = self.schema.name(id);
         let mut entries = Vec::new();
         while !rest.is_empty() {
@@ -107,15 +112,15 @@ impl<'a> Reader<'a> {
                 Raw::read(&mut rest, number, wire_type, depth)?;
                 continue;
             };
-            let entry = Entry { field, kind, raw: None };
+            let entry = FieldValue { field, kind, raw: None };
             let mut raw = Raw::read(&mut rest, number, wire_type, depth)?;
             let may_be_packed = field.is_repeated && !matches!(kind, Kind::Message(_));
             if wire_type == entry.wire_type() {
-                self.push(&mut entries, Entry { raw: Some(raw), ..entry })?;
+                self.push(&mut entries, FieldValue { raw: Some(raw), ..entry })?;
             } else if wire_type == WireType::LengthDelimited && may_be_packed {
                 while !raw.bytes.is_empty() {
                     let item = Raw::read(&mut raw.bytes, number, entry.wire_type(), depth)?;
-                    self.push(&mut entries, Entry { raw: Some(item), ..entry })?;
+                    self.push(&mut entries, FieldValue { raw: Some(item), ..entry })?;
                 }
             } else {
                 return Err(mismatch(format!(
@@ -142,7 +147,7 @@ impl<'a> Reader<'a> {
         Ok(())
     }
 
-    fn push(&mut self, entries: &mut Vec<Entry<'a>>, entry: Entry<'a>) -> Result<()> {
+    fn push(&mut self, entries: &mut Vec<FieldValue<'a>>, entry: FieldValue<'a>) -> Result<()> {
         self.spend(VALUE_BYTES)?;
         entries.push(entry);
         Ok(())
@@ -166,8 +171,10 @@ impl<'a> Reader<'a> {
         let nanos = || last(&entries, 2).bits as i32;
         let text = match (message.form, &message.fields[..]) {
             (Form::Wrapper, [field]) => {
-                entries
-                    .insert(0, Entry { field, kind: self.schema.kind(id.file, field), raw: None });
+                entries.insert(
+                    0,
+                    FieldValue { field, kind: self.schema.kind(id.file, field), raw: None },
+                );
                 return self.field(&entries, depth);
             }
             (Form::Value, _) => return self.dynamic_value(&entries, depth),
@@ -193,11 +200,16 @@ impl<'a> Reader<'a> {
     }
 
     /// Writes the fields of a message into an open object.
-    fn fields(&mut self, id: MessageId, mut entries: Vec<Entry<'a>>, depth: usize) -> Result<()> {
+    fn fields(
+        &mut self,
+        id: MessageId,
+        mut entries: Vec<FieldValue<'a>>,
+        depth: usize,
+    ) -> Result<()> {
         if self.prints_defaults {
             for field in &self.schema.message(id).fields {
                 self.spend(1)?;
-                let entry = Entry { field, kind: self.schema.kind(id.file, field), raw: None };
+                let entry = FieldValue { field, kind: self.schema.kind(id.file, field), raw: None };
                 if !entry.has_presence() {
                     self.push(&mut entries, entry)?;
                 }
@@ -224,9 +236,9 @@ impl<'a> Reader<'a> {
     }
 
     /// Writes the content of one field, from all its entries. There is at least one.
-    fn field(&mut self, entries: &[Entry<'a>], depth: usize) -> Result<()> {
+    fn field(&mut self, entries: &[FieldValue<'a>], depth: usize) -> Result<()> {
         self.json.check_room(1)?;
-        let Entry { field, kind, .. } = entries[0];
+        let FieldValue { field, kind, .. } = entries[0];
         let values = entries.iter().filter_map(|entry| entry.raw);
         match kind {
             Kind::Message(id) if field.is_repeated && self.schema.message(id).is_map_entry => {
@@ -256,7 +268,8 @@ impl<'a> Reader<'a> {
         depth: usize,
     ) -> Result<()> {
         let fields = &self.schema.message(id).fields;
-        let [Field { kind: FieldKind::Scalar(key_type), .. }, value_field] = &fields[..] else {
+        let [ProtoField { kind: FieldKind::Scalar(key_type), .. }, value_field] = &fields[..]
+        else {
             unreachable!("a file has only valid entries of maps")
         };
 
@@ -298,11 +311,11 @@ impl<'a> Reader<'a> {
     }
 
     /// Writes a `google.protobuf.Value`.
-    fn dynamic_value(&mut self, entries: &[Entry<'a>], depth: usize) -> Result<()> {
+    fn dynamic_value(&mut self, entries: &[FieldValue<'a>], depth: usize) -> Result<()> {
         match entries.last() {
             None => self.json.raw("null"),
             // Such a number is written as a string, which a `Value` can hold, too.
-            Some(Entry { kind: Kind::Scalar(Type::Double), raw: Some(raw), .. })
+            Some(FieldValue { kind: Kind::Scalar(Type::Double), raw: Some(raw), .. })
                 if !f64::from_bits(raw.bits).is_finite() =>
             {
                 return Err(mismatch("a google.protobuf.Value has a number that JSON lacks"));
@@ -358,7 +371,7 @@ fn find_packed<'a>(schema: &'a ProtoSchema, name: &str) -> Result<(&'a ProtoSche
 }
 
 /// Of the fields of a `oneof`, only the one that comes last is set.
-fn keep_last_of_oneofs(entries: &mut Vec<Entry<'_>>) {
+fn keep_last_of_oneofs(entries: &mut Vec<FieldValue<'_>>) {
     let mut set = BTreeMap::new();
     set.extend(entries.iter().filter_map(|entry| Some((entry.field.oneof?, entry.field.number))));
     entries.retain(|entry| entry.field.oneof.is_none_or(|oneof| set[&oneof] == entry.field.number));

@@ -39,7 +39,7 @@ fn essentials(text: &str) -> Result<String> {
     let text = text.trim_start_matches('\u{feff}').as_bytes();
     let mut kept = Kept { text, bytes: Vec::with_capacity(text.len()), end: 0 };
     let mut tokens = Tokens::of(text);
-    let mut place = Place::default();
+    let mut place = TextPosition::default();
     while let Some(range) = tokens.next() {
         let token = &text[range.clone()];
         match (place.statement, token) {
@@ -128,7 +128,7 @@ fn is_field_number(token: &[u8]) -> bool {
 
 /// Where in a text a token is.
 #[derive(Default)]
-struct Place<'a> {
+struct TextPosition<'a> {
     /// The first token of the current statement. It is empty between statements.
     statement: &'a [u8],
     /// The first token of each block that is open.
@@ -136,7 +136,7 @@ struct Place<'a> {
     is_proto3: bool,
 }
 
-impl<'a> Place<'a> {
+impl<'a> TextPosition<'a> {
     fn pass(&mut self, token: &'a [u8]) {
         match token {
             b"{" => self.blocks.push(std::mem::take(&mut self.statement)),

@@ -12,7 +12,7 @@ fn fields(kind: &str, schema: &str, payload: &[u8], style: Style) -> Value {
     let bytes = [&[0, 0, 0, 0, 1], payload].concat();
     let value = part(&mut index_of(kind, schema), Framed::of(&bytes, Side::Value, []), style);
     let mut text = b"{\"offset\":0".to_vec();
-    Decoded { key: Part::Plain, value }.write_field(Embedding::Json, &mut text);
+    Decoded { key: DecodedPart::Plain, value }.write_field(Embedding::Json, &mut text);
     text.push(b'}');
     serde_json::from_slice::<Value>(&text).unwrap()["decoded"].take()
 }
@@ -198,6 +198,7 @@ fn public_imports_reach_through_chains_and_take_little_time() {
     let text = "syntax = 'proto3'; import '60'; message Top { Deep deep = 1; }".to_owned();
     let top = SchemaText { path: "top".to_owned(), text, is_named: true };
     let schema = FileSchema::proto(&[top], &import, None).unwrap();
-    let part = Part::with_file(&field(1, &[]), &schema, Part::Plain, Style::default());
+    let part =
+        DecodedPart::with_file(&field(1, &[]), &schema, DecodedPart::Plain, Style::default());
     assert_eq!(outcome(part).as_deref(), Ok(r#"{"deep":{}}"#));
 }

@@ -23,11 +23,11 @@ pub(crate) struct GroupReader<'a> {
     /// Other topics are neither shown nor counted.
     is_visible: &'a dyn Fn(&LogName) -> bool,
     /// `None` for a topic that isn't visible.
-    topics: BTreeMap<LogName, Option<Topic<'a>>>,
+    topics: BTreeMap<LogName, Option<UnreadTopic<'a>>>,
 }
 
 /// The partitions of a topic, as a group without offsets sees them.
-struct Topic<'a> {
+struct UnreadTopic<'a> {
     partitions: BTreeMap<u32, (&'a LogEntry, GroupPartition)>,
     n_records: u64,
     /// Whether all partitions can be read.
@@ -125,19 +125,23 @@ impl<'a> GroupReader<'a> {
         members.collect()
     }
 
-    fn topic(&mut self, name: &LogName) -> Option<&Topic<'a>> {
+    fn topic(&mut self, name: &LogName) -> Option<&UnreadTopic<'a>> {
         let read = || {
             let is_visible = (self.is_visible)(name);
-            is_visible.then(|| Topic::read(self.catalog, name, self.offsets_of))
+            is_visible.then(|| UnreadTopic::read(self.catalog, name, self.offsets_of))
         };
         self.topics.entry(name.clone()).or_insert_with(read).as_ref()
     }
 }
 
-impl<'a> Topic<'a> {
-    fn read(catalog: &'a Catalog, name: &LogName, offsets_of: OffsetsOf<'_>) -> Topic<'a> {
-        let mut topic =
-            Topic { partitions: BTreeMap::new(), n_records: 0, is_readable: true, problem: None };
+impl<'a> UnreadTopic<'a> {
+    fn read(catalog: &'a Catalog, name: &LogName, offsets_of: OffsetsOf<'_>) -> UnreadTopic<'a> {
+        let mut topic = UnreadTopic {
+            partitions: BTreeMap::new(),
+            n_records: 0,
+            is_readable: true,
+            problem: None,
+        };
         for log in catalog.logs_of_topic(name) {
             let offsets = offsets_of(log);
             topic.is_readable &= offsets.is_ok();

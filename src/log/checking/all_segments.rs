@@ -7,8 +7,8 @@ use std::{mem, thread};
 use super::segment_check::{SegmentCheck, check_segment};
 use crate::locks::Mutex;
 use crate::log::opening::examine::{self, OtherWriter};
-use crate::log::opening::segment_state::State;
-use crate::log::segment::bounds::Bounds;
+use crate::log::opening::segment_state::SegmentState;
+use crate::log::segment::bounds::LogBounds;
 use crate::log::segment::pack::Pack;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::types::LogError;
@@ -54,7 +54,7 @@ pub(super) fn list_remaining(dir: &LogDir) -> Result<Vec<SegmentFiles>, LogError
         }
         let is_oldest = dir.list()?.segments.first().is_none_or(|oldest| oldest.base >= files.base);
         let is_before_start =
-            is_oldest && Bounds::load(dir)?.is_none_or(|bounds| files.base < bounds.first);
+            is_oldest && LogBounds::load(dir)?.is_none_or(|bounds| files.base < bounds.first);
         let is_obsolete = is_before_start || Pack::covering(dir, files.base)?.is_some();
         Ok(is_obsolete && dir.has_writer()? || dir.was_removed(files)?)
     };
@@ -84,14 +84,14 @@ fn check_settled(
         let mut check = check_segment(dir, files.with_index_of(&before), other_writer, progress)?;
         // The writer is about to replace the index.
         if has_writer
-            && matches!(check.examined.state, State::StalePack { has_intact_outline: true })
+            && matches!(check.examined.state, SegmentState::StalePack { has_intact_outline: true })
         {
-            check.examined.state = State::Clean;
+            check.examined.state = SegmentState::Clean;
         }
 
         n_attempts += 1;
-        let is_intact =
-            check.findings.is_empty() && matches!(check.examined.state, State::Clean | State::Live);
+        let is_intact = check.findings.is_empty()
+            && matches!(check.examined.state, SegmentState::Clean | SegmentState::Live);
         if is_intact || n_attempts == ATTEMPTS {
             return Ok(check);
         }

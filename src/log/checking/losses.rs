@@ -7,7 +7,7 @@ use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_error::FrameError;
 use crate::log::opening::examine::{self, OtherWriter};
 use crate::log::opening::recover;
-use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote, Watermark};
+use crate::log::raft::{ControlLog, NodeIdentity, PendingRemoval, RaftDir, Vote, Watermark};
 use crate::log::reading::view::View;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::{Lookup, read_frame_at};
@@ -35,7 +35,7 @@ pub(super) fn find(dir: &LogDir) -> Result<Option<Finding>, LogError> {
         let is_lost = has_used_wal(dir) || ends_with_cluster_record(dir)?;
         return Ok(is_lost.then(|| of_file(message)));
     }
-    let identity = Identity::load(&raft)?;
+    let identity = NodeIdentity::load(&raft)?;
     let vote = Vote::load(&raft)?;
     let controls = ControlLog::load(&raft)?;
     let watermark = Watermark::load(&raft, identity)?;
@@ -84,7 +84,7 @@ impl Records {
     fn of(dir: &LogDir, controls: &ControlLog) -> Result<Option<Records>, LogError> {
         let start = controls.snapshot().next_offset;
         let empty = Records { lowest: start, next: start, last_batch: None, has_no_segment: false };
-        if controls.pending() == Some(Pending::Wipe) {
+        if controls.pending() == Some(PendingRemoval::Wipe) {
             return Ok(Some(empty));
         }
         let view = match view(dir) {
@@ -105,7 +105,7 @@ impl Records {
 
     fn loss(
         &self,
-        identity: Identity,
+        identity: NodeIdentity,
         controls: &ControlLog,
         watermark: Watermark,
     ) -> Option<Finding> {

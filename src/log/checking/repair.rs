@@ -14,7 +14,7 @@ use super::catalog_entry::CatalogEntry;
 use super::finding::{Finding, FindingKind};
 use super::outcomes_check::{self, NumberedRecord};
 use super::quarantine::Quarantine;
-use super::repair_plan::{Plan, RepairStep, plan};
+use super::repair_plan::{RepairPlan, RepairStep, plan};
 use super::verify::findings_between_segments;
 use super::{revived_keys, rewrite};
 use crate::log::catalog::{
@@ -24,7 +24,7 @@ use crate::log::opening::inventory::{ExpectedEnd, Purpose, find_lost_start};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::raft::RaftDir;
 use crate::log::reading::view::LogStart;
-use crate::log::segment::bounds::Bounds;
+use crate::log::segment::bounds::LogBounds;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::WriterLock;
@@ -56,7 +56,7 @@ pub struct Repaired {
 pub(in crate::log) fn plan_in(
     dir: LogDir,
     catalog: Option<&Arc<SharedCatalog>>,
-) -> Result<(Plan, Vec<Finding>), LogError> {
+) -> Result<(RepairPlan, Vec<Finding>), LogError> {
     RaftDir::reject_member(&dir)?;
     if dir.has_writer()? {
         return Err(LogError::InUse { dir: dir.path });
@@ -67,7 +67,7 @@ pub(in crate::log) fn plan_in(
     if !incomplete_copies(&dir)?.is_empty() {
         steps.push(RepairStep::AcceptIncompleteCopy);
     }
-    Ok((Plan { steps }, unrepairable))
+    Ok((RepairPlan { steps }, unrepairable))
 }
 
 fn lost_start(
@@ -128,8 +128,8 @@ pub(in crate::log) fn carry_out(
         match consent {
             Consent::Lossless => repaired.left.push(RepairStep::AcceptLostStart { offsets }),
             Consent::AcceptLoss => {
-                if let Some(bounds) = Bounds::load(&dir)? {
-                    Bounds { first: offsets.end, ..bounds }.save_durably(&dir)?;
+                if let Some(bounds) = LogBounds::load(&dir)? {
+                    LogBounds { first: offsets.end, ..bounds }.save_durably(&dir)?;
                 }
                 repaired.done.push(RepairStep::AcceptLostStart { offsets });
             }

@@ -4,12 +4,12 @@ use std::ops::Range;
 
 use crate::log::opening::damage::UnlistedDamage;
 use crate::log::opening::recover::RecoveryPlan;
-use crate::log::opening::segment_state::State;
+use crate::log::opening::segment_state::SegmentState;
 use crate::log::types::{Offset, TornTail};
 
 /// The steps of a repair, in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Plan {
+pub struct RepairPlan {
     /// The steps.
     pub steps: Vec<RepairStep>,
 }
@@ -151,13 +151,13 @@ pub(super) fn plan(planned: &RecoveryPlan) -> Vec<RepairStep> {
     }
     for (number, segment) in planned.kept.iter().enumerate() {
         let lossy = lossy_steps(planned, number);
-        if let State::Unclean { torn_tail, .. } = &segment.state
+        if let SegmentState::Unclean { torn_tail, .. } = &segment.state
             && lossy.is_empty()
         {
             steps.extend(torn_tail.clone().map(RepairStep::CutTornTail));
             steps.push(RepairStep::RebuildIndex { segment: segment.base() });
         }
-        if matches!(segment.state, State::StalePack { .. }) && lossy.is_empty() {
+        if matches!(segment.state, SegmentState::StalePack { .. }) && lossy.is_empty() {
             steps.push(RepairStep::RebuildIndex { segment: segment.base() });
         }
         steps.extend(lossy);

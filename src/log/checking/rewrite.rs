@@ -16,7 +16,7 @@ use crate::log::frames::frame_error::FrameError;
 use crate::log::index::Index;
 use crate::log::opening::damage::Damage;
 use crate::log::opening::recover::RecoveryPlan;
-use crate::log::opening::segment_state::{Files, SegmentReport};
+use crate::log::opening::segment_state::{ExaminedFiles, SegmentReport};
 use crate::log::segment::pack::writer::{PackLayout, PackWriter};
 use crate::log::segment::pack::{self, Pack};
 use crate::log::system::dir::LogDir;
@@ -185,7 +185,8 @@ fn write_store(rewrite: &Rewrite<'_>, dir: &LogDir) -> Result<(), LogError> {
     let &Rewrite { segment, previous, compacted_to, .. } = rewrite;
     let offsets = rewrite.offsets.clone();
     let has_store = segment.files.has_store;
-    let files = has_store.then(|| Files::open(dir, segment.files, Access::Read)).transpose()?;
+    let files =
+        has_store.then(|| ExaminedFiles::open(dir, segment.files, Access::Read)).transpose()?;
     let written = dir.replace_file(&dir.store_path(offsets.start), |file| {
         if let Some(files) = &files
             && let Some(pack) = Pack::open(&files.store, segment.base())?
@@ -211,12 +212,12 @@ fn write_store(rewrite: &Rewrite<'_>, dir: &LogDir) -> Result<(), LogError> {
 /// Copies the intact records among `offsets`, and marks the others as lost.
 fn copy_records(
     segment: &SegmentReport,
-    files: Option<&Files>,
+    files: Option<&ExaminedFiles>,
     offsets: Range<Offset>,
-    output: &mut impl Output,
+    output: &mut impl NewStore,
 ) -> io::Result<()> {
     let mut next = offsets.start;
-    if let Some(Files { store, index }) = files {
+    if let Some(ExaminedFiles { store, index }) = files {
         let start = RecordPosition { offset: segment.base(), position: Position(0) };
         let mut cursor = FrameCursor::new(Arc::clone(store), segment.base(), start);
         let hints = Index::read(index.as_ref());
@@ -265,13 +266,13 @@ fn whole_batch<'a>(
 }
 
 /// A new store: a plain one, or a pack.
-trait Output {
+trait NewStore {
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()>;
     fn put_batch(&mut self, stored: &StoredFrame<'_>) -> io::Result<()>;
     fn put_tombstones(&mut self, lost: Range<Offset>) -> io::Result<()>;
 }
 
-impl Output for PackWriter {
+impl NewStore for PackWriter {
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;
         if record.checksum.is_none() {
@@ -326,7 +327,7 @@ impl PreviousRecord {
     }
 }
 
-impl Output for StoreWriter {
+impl NewStore for StoreWriter {
     /// Copies an intact frame as it is, unless it lacks a checksum and needs one here.
     fn put_frame(&mut self, bytes: &[u8]) -> io::Result<()> {
         let record = frame::decode_with(bytes, true).map_err(|_| io::ErrorKind::InvalidData)?;

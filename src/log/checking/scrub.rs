@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::log::catalog::{LogEntry, LogsFolder};
 use crate::log::opening::examine::{CheckDepth, examine_known};
-use crate::log::opening::segment_state::{SegmentReport, State};
+use crate::log::opening::segment_state::{SegmentReport, SegmentState};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::SegmentExtent;
 use crate::log::segment::own_store::{FirstFrame, OwnStore};
@@ -235,7 +235,7 @@ fn judge(report: &SegmentReport, segment: &SegmentInfo, path: &Path) -> SegmentV
             format!("{} lacks these records", path.display()),
         );
     }
-    if let State::StalePack { has_intact_outline: false } = report.state {
+    if let SegmentState::StalePack { has_intact_outline: false } = report.state {
         let reason =
             format!("a head or the table of the pack {} is damaged, but no record", path.display());
         return damaged(base_offset, base_offset..base_offset, reason);

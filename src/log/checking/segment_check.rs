@@ -13,11 +13,11 @@ use super::outcomes_check::NumberedRecord;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_lengths::FrameLengths;
-use crate::log::index::{Entry, EntryReader, SparseIndex};
+use crate::log::index::{EntryReader, IndexEntry, SparseIndex};
 use crate::log::opening::damage::MAX_LISTED;
 use crate::log::opening::examine::{OtherWriter, examine_fully};
 use crate::log::opening::recovery_scan::IntactVisitor;
-use crate::log::opening::segment_state::{SegmentReport, State};
+use crate::log::opening::segment_state::{SegmentReport, SegmentState};
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::Access;
@@ -253,7 +253,7 @@ impl<'a> Checker<'a> {
         let expected = record
             .offset
             .relative_to(self.segment)
-            .map(|relative| Entry { relative, position: record.position });
+            .map(|relative| IndexEntry { relative, position: record.position });
         let found = match entries.entry(relative) {
             Ok(found) => found,
             Err(error) => {
@@ -321,14 +321,14 @@ impl<'a> Checker<'a> {
 fn mark_stale(examined: &mut SegmentReport) {
     let start = RecordPosition { offset: examined.base(), position: Position(0) };
     match &mut examined.state {
-        State::Unclean { stale, .. } => *stale = FrameLengths::unknown(start),
-        State::Clean => {
+        SegmentState::Unclean { stale, .. } => *stale = FrameLengths::unknown(start),
+        SegmentState::Clean => {
             let sparse = SparseIndex::default();
             let stale = FrameLengths::unknown(start);
             let doubtful = Position(examined.extent.end);
-            examined.state = State::Unclean { sparse, stale, doubtful, torn_tail: None };
+            examined.state = SegmentState::Unclean { sparse, stale, doubtful, torn_tail: None };
         }
-        State::Live | State::Damaged { .. } | State::StalePack { .. } => {}
+        SegmentState::Live | SegmentState::Damaged { .. } | SegmentState::StalePack { .. } => {}
     }
 }
 

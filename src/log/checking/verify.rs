@@ -13,8 +13,8 @@ use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
 use crate::log::opening::recover::{self, RecoveryPlan};
-use crate::log::opening::segment_state::State;
-use crate::log::raft::{ControlLog, Identity, Pending, RaftDir, Vote};
+use crate::log::opening::segment_state::SegmentState;
+use crate::log::raft::{ControlLog, NodeIdentity, PendingRemoval, RaftDir, Vote};
 use crate::log::segment::corruption;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
@@ -279,7 +279,9 @@ fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
 
     for segment in &planned.kept {
         let mut path = dir.index_path(segment.base());
-        let (kind, what) = if let State::StalePack { has_intact_outline: false } = segment.state {
+        let (kind, what) = if let SegmentState::StalePack { has_intact_outline: false } =
+            segment.state
+        {
             path = dir.store_path(segment.base());
             (FindingKind::StaleIndex, "a head or the table of the pack is damaged, but no record")
         } else if !segment.needs_only_index() {
@@ -366,7 +368,7 @@ fn entry_findings(
         error => Err(error),
     };
 
-    Identity::load(&raft).map(drop).or_else(&mut note)?;
+    NodeIdentity::load(&raft).map(drop).or_else(&mut note)?;
     Vote::load(&raft).map(drop).or_else(&mut note)?;
     match ControlLog::load(&raft) {
         // The next start removes the rest of what was being removed.
@@ -396,7 +398,7 @@ fn old_vote(raft: &RaftDir, checks: &[SegmentCheck]) -> Result<Option<Finding>, 
 fn are_being_removed(dir: &LogDir) -> Result<bool, LogError> {
     let raft = RaftDir::of(dir);
     let controls = if raft.is_member()? { ControlLog::load(&raft).ok() } else { None };
-    Ok(controls.is_some_and(|controls| controls.pending() == Some(Pending::Wipe)))
+    Ok(controls.is_some_and(|controls| controls.pending() == Some(PendingRemoval::Wipe)))
 }
 
 /// Gaps in the sequence of entries that no control entries fill.

@@ -36,7 +36,7 @@ use crate::log::directory::catalog_reader::existing_dir;
 use crate::log::directory::log_set::LogSet;
 use crate::log::log::Log;
 use crate::log::raft::RaftDir;
-use crate::log::segment::bounds::{Bounds, create_empty_segment};
+use crate::log::segment::bounds::{LogBounds, create_empty_segment};
 use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
 use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
@@ -94,7 +94,7 @@ pub(crate) fn has_files(dir: &Path) -> bool {
 /// Gives an empty segment to a copy that has lost all of them, if its bounds say where it began. The copy then lacks
 /// only its end. Returns whether there are such bounds.
 fn replace_lost_segments(dir: &LogDir) -> Result<bool, LogError> {
-    let Some(bounds) = Bounds::load(dir)?.filter(Bounds::has_end) else { return Ok(false) };
+    let Some(bounds) = LogBounds::load(dir)?.filter(LogBounds::has_end) else { return Ok(false) };
     create_empty_segment(dir, bounds.first)?;
     Ok(true)
 }
@@ -120,7 +120,8 @@ impl BackupDir {
         // A directory with only an empty default log counts as a new backup, too. A server may have created that log.
         // With stored rules or users, it is still that server's, and the backup will be refused.
         let is_unused = |it: Arc<Catalog>| it.n_named() == 0 && it.access().is_empty();
-        let is_empty = default.append_offset() == Offset(0) && !Bounds::is_end_saved(default.dir());
+        let is_empty =
+            default.append_offset() == Offset(0) && !LogBounds::is_end_saved(default.dir());
         if is_empty && is_unused(logs.list()?) {
             default.dir().mark_incomplete()?;
         }

@@ -32,7 +32,7 @@ pub(crate) struct LogLoss {
 
 /// A plan, and what the copy has lost since it was made.
 #[derive(Debug, Default)]
-pub(crate) struct Survey {
+pub(crate) struct PromotionSurvey {
     pub(crate) plan: PromotionPlan,
     pub(crate) lost: Vec<LogLoss>,
 }
@@ -54,9 +54,13 @@ fn find_loss(
 
 impl CatalogReader {
     /// Plans a promotion, and changes nothing. Without the directory's `lock`, this also works while a backup writes.
-    pub(crate) fn survey(&self, gaps: &Gaps, lock: Option<&DirLock>) -> Result<Survey, LogError> {
+    pub(crate) fn survey(
+        &self,
+        gaps: &Gaps,
+        lock: Option<&DirLock>,
+    ) -> Result<PromotionSurvey, LogError> {
         let is_backup = self.is_backup();
-        let mut survey = Survey::default();
+        let mut survey = PromotionSurvey::default();
         for entry in self.load()?.logs() {
             let log = match self.read_under(entry, lock) {
                 // The backup has pruned the log meanwhile.

@@ -12,13 +12,13 @@ use crate::log::catalog::{
 use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::finding::Finding;
 use crate::log::checking::repair::{self, Consent, Repaired};
-use crate::log::checking::repair_plan::{Plan, RepairStep};
+use crate::log::checking::repair_plan::{RepairPlan, RepairStep};
 use crate::log::checking::verify::{Report, verify_in};
 use crate::log::directory::reader::{LogReader, Writers};
 use crate::log::log::Log;
 use crate::log::opening::inventory::find_lost_start;
 use crate::log::raft::RaftDir;
-use crate::log::segment::bounds::Bounds;
+use crate::log::segment::bounds::LogBounds;
 use crate::log::system::dir::{BACKUP_ID_FILE, LogDir};
 use crate::log::system::fs::{DirLock, FileSystem, OsFileSystem};
 use crate::log::system::writer_lock::{WriterLock, exclude_writers};
@@ -107,14 +107,14 @@ impl CatalogReader {
     /// Like [`CatalogReader::locate`], also for a log that has lost all of its segments, if its bounds are still there.
     pub(crate) fn locate_for_repair(&self, log: &LogEntry) -> Result<PathBuf, LogError> {
         let dir = self.file.folder.log_dir(&log.name, log.id);
-        if matches!(Bounds::load(&dir), Ok(Some(_))) { Ok(dir.path) } else { self.locate(log) }
+        if matches!(LogBounds::load(&dir), Ok(Some(_))) { Ok(dir.path) } else { self.locate(log) }
     }
 
     /// Whether a log has had records, but has no saved end. This doesn't open the log, since it is asked of all logs.
     pub(crate) fn lacks_bounds(&self, log: &LogEntry) -> bool {
         let dir = self.file.folder.log_dir(&log.name, log.id);
         let is_new = matches!(dir.fs.identify(&dir.store_path(Offset(0))), Ok((_, 0)));
-        !is_new && !Bounds::is_end_saved(&dir)
+        !is_new && !LogBounds::is_end_saved(&dir)
     }
 
     /// The offsets that a log has lost since its oldest segment began at `oldest`, unless they are below `deleted_to`.
@@ -206,7 +206,10 @@ impl CatalogReader {
 
     /// Plans a repair, without reading the catalog again. It also returns the damage
     /// that no step repairs.
-    pub(crate) fn plan_repair(&self, log: &LogEntry) -> Result<(Plan, Vec<Finding>), LogError> {
+    pub(crate) fn plan_repair(
+        &self,
+        log: &LogEntry,
+    ) -> Result<(RepairPlan, Vec<Finding>), LogError> {
         let path = self.locate_for_repair(log)?;
         repair::plan_in(self.open_dir(&path)?, self.shared_with(&path))
     }

@@ -20,32 +20,32 @@ const BUSY_WITHIN: Duration = Duration::from_secs(10);
 
 /// The files of a log.
 #[derive(Clone, Debug)]
-pub(crate) enum Files {
+pub(crate) enum OpenLogFiles {
     Open(Arc<Log>),
     /// All of these segments are durable.
     Closed(Vec<SegmentInfo>),
 }
 
-impl Files {
+impl OpenLogFiles {
     pub(crate) fn log(&self) -> Option<&Log> {
         match self {
-            Files::Open(log) => Some(log),
-            Files::Closed(_) => None,
+            OpenLogFiles::Open(log) => Some(log),
+            OpenLogFiles::Closed(_) => None,
         }
     }
 
     pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
         match self {
-            Files::Open(log) => log.segments(),
-            Files::Closed(segments) => segments.clone(),
+            OpenLogFiles::Open(log) => log.segments(),
+            OpenLogFiles::Closed(segments) => segments.clone(),
         }
     }
 
     /// Syncs and closes the files.
     pub(in crate::log) fn close(&mut self) -> Result<(), LogError> {
-        let Files::Open(log) = self else { return Ok(()) };
+        let OpenLogFiles::Open(log) = self else { return Ok(()) };
         let closed = log.close();
-        *self = Files::Closed(log.segments());
+        *self = OpenLogFiles::Closed(log.segments());
         closed
     }
 }
@@ -55,7 +55,7 @@ impl Files {
 pub(crate) struct LogFiles {
     id: LogId,
     /// Shared while the log is used, exclusive while it is opened or closed.
-    pub(crate) lock: RwLock<Files>,
+    pub(crate) lock: RwLock<OpenLogFiles>,
     /// Nanoseconds since the start of the server; 0 before the first use.
     last_use: AtomicU64,
     /// While the log is closed: what its stores begin with. The segments of an open log know that themselves.
@@ -63,13 +63,14 @@ pub(crate) struct LogFiles {
 }
 
 impl LogFiles {
-    pub(crate) const fn new(id: LogId, files: Files) -> LogFiles {
+    pub(crate) const fn new(id: LogId, files: OpenLogFiles) -> LogFiles {
         let first_frames = Mutex::new(FirstFrames::new());
         LogFiles { id, lock: RwLock::new(files), last_use: AtomicU64::new(0), first_frames }
     }
 
-    /// Like [`Files::close`], for a log that may be opened again. It then notices a store that was replaced meanwhile.
-    pub(crate) fn close(&self, files: &mut Files) -> Result<(), LogError> {
+    /// Like [`OpenLogFiles::close`], for a log that may be opened again. It then notices a store that was replaced
+    /// meanwhile.
+    pub(crate) fn close(&self, files: &mut OpenLogFiles) -> Result<(), LogError> {
         if let Some(log) = files.log() {
             self.set_first_frames(log.first_frames());
         }
@@ -137,8 +138,8 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
     pub(crate) fn with_log<T>(
         &self,
         log: &Arc<L>,
-        open: impl FnOnce(&Files) -> Result<Arc<Log>, LogError>,
-        close_idle: impl Fn(&L, &mut Files),
+        open: impl FnOnce(&OpenLogFiles) -> Result<Arc<Log>, LogError>,
+        close_idle: impl Fn(&L, &mut OpenLogFiles),
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
         let files = L::as_ref(log);
@@ -156,13 +157,13 @@ impl<L: AsRef<LogFiles>> OpenLogs<L> {
             let opened = open(&exclusive).inspect_err(|_| self.remove(files.id))?;
             let known = mem::take(&mut *files.first_frames.lock());
             opened.know_stores(&known);
-            *exclusive = Files::Open(opened);
+            *exclusive = OpenLogFiles::Open(opened);
         }
         RwLockWriteGuard::downgrade(exclusive).log().map_or(Err(LogError::Closed), work)
     }
 
     /// Counts a log as open, and closes the least recently used ones beyond the limit. Returns whether there were any.
-    fn make_room_for(&self, log: &Arc<L>, close_idle: impl Fn(&L, &mut Files)) -> bool {
+    fn make_room_for(&self, log: &Arc<L>, close_idle: impl Fn(&L, &mut OpenLogFiles)) -> bool {
         let id = L::as_ref(log).id;
         if id != LogId::default() {
             self.open.lock().insert(id, Arc::downgrade(log));

@@ -34,7 +34,7 @@ use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::time_search::{end_of_span, stable_offset_at_time};
 use crate::log::reading::view::{SegmentInfo, View};
 use crate::log::reading::visibility::ReadStop;
-use crate::log::segment::bounds::Bounds;
+use crate::log::segment::bounds::LogBounds;
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{FileId, FileSystem, OsFileSystem};
@@ -191,14 +191,14 @@ impl LogReader {
 
     /// Saves the start of a log that has no bounds. Nobody may open it for writing meanwhile.
     pub(super) fn save_start(&self) -> Result<(), LogError> {
-        Bounds::without_end(self.view.segments_start()).save(&self.dir).map(drop)
+        LogBounds::without_end(self.view.segments_start()).save(&self.dir).map(drop)
     }
 
     /// Saves the bounds of a log that needs no recovery, and has no saved end. Nobody may open it for writing meanwhile.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
         let end = self.view.append_offset();
         let is_closed = !self.has_writer() && self.recovery().is_clean();
-        if !is_closed || end == Offset(0) || Bounds::is_end_saved(&self.dir) {
+        if !is_closed || end == Offset(0) || LogBounds::is_end_saved(&self.dir) {
             return Ok(());
         }
         self.save_end(end)
@@ -207,8 +207,8 @@ impl LogReader {
     /// Saves the log's bounds with this end. Nobody may open it for writing meanwhile.
     pub(in crate::log) fn save_end(&self, end: Offset) -> Result<(), LogError> {
         let oldest = self.view.segments_start();
-        let first = Bounds::load(&self.dir)?.map_or(oldest, |saved| saved.first.min(oldest));
-        Bounds::new(first, end).save(&self.dir).map(drop)
+        let first = LogBounds::load(&self.dir)?.map_or(oldest, |saved| saved.first.min(oldest));
+        LogBounds::new(first, end).save(&self.dir).map(drop)
     }
 
     /// Reads one record.

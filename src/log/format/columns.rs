@@ -35,13 +35,13 @@ pub(in crate::log) struct Columns<'a> {
     pub(in crate::log) are_ordinary: bool,
     /// The checksum of the frames' checksums.
     of_checksums: u32,
-    values: Part<'a>,
-    fields: Part<'a>,
+    values: ColumnPart<'a>,
+    fields: ColumnPart<'a>,
 }
 
 /// A zstd frame, with the length and the checksum of its content.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::log) struct Part<'a> {
+pub(in crate::log) struct ColumnPart<'a> {
     n_bytes: usize,
     checksum: u32,
     compressed: &'a [u8],
@@ -116,8 +116,8 @@ pub(in crate::log) fn encode(frames: &[u8], effort: Effort) -> Option<Vec<u8>> {
 
     let mut data = vec![u8::from(are_ordinary)];
     data.extend(checksum::of(checksums.as_flattened()).to_le_bytes());
-    Part::write(&mut data, &values, effort)?;
-    Part::write(&mut data, &fields, effort)?;
+    ColumnPart::write(&mut data, &values, effort)?;
+    ColumnPart::write(&mut data, &fields, effort)?;
     Some(data)
 }
 
@@ -133,8 +133,8 @@ impl<'a> Columns<'a> {
             header,
             are_ordinary: flag == 1,
             of_checksums: u32::from_le_bytes(data.fixed()?),
-            values: Part::read(&mut data, header.decoded_bytes)?,
-            fields: Part::read(&mut data, header.decoded_bytes)?,
+            values: ColumnPart::read(&mut data, header.decoded_bytes)?,
+            fields: ColumnPart::read(&mut data, header.decoded_bytes)?,
         };
         let is_possible = flag <= 1
             && data.rest.is_empty()
@@ -301,7 +301,7 @@ impl Row<'_> {
     }
 }
 
-impl<'a> Part<'a> {
+impl<'a> ColumnPart<'a> {
     /// `None` in a build that can't compress.
     pub(in crate::log) fn write(data: &mut Vec<u8>, content: &[u8], effort: Effort) -> Option<()> {
         let compressed = compression::compress_block(content, effort)?;
@@ -312,13 +312,13 @@ impl<'a> Part<'a> {
         Some(())
     }
 
-    fn read(data: &mut Fields<'a>, max_bytes: u64) -> Result<Part<'a>, CorruptReason> {
+    fn read(data: &mut Fields<'a>, max_bytes: u64) -> Result<ColumnPart<'a>, CorruptReason> {
         let n_bytes = data.varint()?;
         if n_bytes > max_bytes {
             return Err(MALFORMED);
         }
         let checksum = u32::from_le_bytes(data.fixed()?);
-        Ok(Part { n_bytes: n_bytes as usize, checksum, compressed: data.bytes()? })
+        Ok(ColumnPart { n_bytes: n_bytes as usize, checksum, compressed: data.bytes()? })
     }
 
     fn decompress(&self) -> Result<Vec<u8>, CorruptReason> {

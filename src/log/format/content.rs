@@ -7,14 +7,14 @@ use super::reserved_headers::Reserved;
 /// A batch's fingerprint, which tells a retry from another batch with the same sequence. Timestamps are left out, since
 /// the log may set them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Content {
+pub(crate) struct BatchContent {
     pub(in crate::log) n_records: u32,
     pub(in crate::log) checksum: u32,
 }
 
-impl Content {
-    pub(crate) fn of<'a>(records: impl Iterator<Item = NewRecord<'a>>) -> Content {
-        let mut content = Content::default();
+impl BatchContent {
+    pub(crate) fn of<'a>(records: impl Iterator<Item = NewRecord<'a>>) -> BatchContent {
+        let mut content = BatchContent::default();
         records.for_each(|record| content.add_new(&record));
         content
     }
@@ -65,7 +65,7 @@ mod tests {
             [keyed(b"ab", b""), NewRecord::new(b"c")],
             [NewRecord { record_type: 1, ..NewRecord::new(b"ab") }, NewRecord::new(b"c")],
         ]
-        .map(|records| Content::of(records.into_iter()));
+        .map(|records| BatchContent::of(records.into_iter()));
         for (number, content) in contents.iter().enumerate() {
             assert!(!contents[..number].contains(content), "{number}");
         }

@@ -32,7 +32,7 @@ use super::producer::ProducerStamp;
 use crate::log::types::{CorruptReason, Offset};
 
 pub(in crate::log) use self::expansion::{Expansion, MISMATCH};
-pub(in crate::log) use self::kafka_records::Place;
+pub(in crate::log) use self::kafka_records::RecordBoundary;
 pub(crate) use self::storable_records::StorableRecords;
 
 /// The record type in the frame, "BTCH", by which other readers of protobuf can tell it from a record.

@@ -21,7 +21,7 @@ use super::slice::Slice;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{CorruptReason, Offset};
 
-pub(in crate::log) use self::table::Key;
+pub(in crate::log) use self::table::ExpansionKey;
 
 const MAX_BYTES: usize = 64 << 20;
 
@@ -36,7 +36,7 @@ impl Slices {
         &mut self,
         offset: Offset,
         log: Option<&LogDir>,
-        key: &Key,
+        key: &ExpansionKey,
         decompress: impl FnOnce() -> Result<Vec<u8>, CorruptReason>,
     ) -> Result<Arc<Slice>, CorruptReason> {
         if !self.offsets().contains(&offset) {
@@ -59,7 +59,7 @@ impl Slices {
 fn through_cache(
     offset: Offset,
     log: &LogDir,
-    key: &Key,
+    key: &ExpansionKey,
     decompress: impl FnOnce() -> Result<Slice, CorruptReason>,
 ) -> Result<Vec<Arc<Slice>>, CorruptReason> {
     let log = log.path.as_os_str();

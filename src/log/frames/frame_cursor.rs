@@ -14,7 +14,7 @@ pub(in crate::log) mod run;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::expansion_cache::{Key, Slices};
+use super::expansion_cache::{ExpansionKey, Slices};
 use super::frame_error::FrameError;
 use super::frame_reader::FrameReader;
 use super::slice::Slice;
@@ -411,7 +411,7 @@ impl FrameCursor {
         }
         let stored = entered.frame_in(&self.reader)?;
         let offsets = stored.batch.offset..stored.batch.end();
-        let key = Key { offsets, n_bytes: entered.n_bytes, checksum: stored.checksum() };
+        let key = ExpansionKey { offsets, n_bytes: entered.n_bytes, checksum: stored.checksum() };
         let decompress = || Ok(stored.expand()?.frames);
         let slice = entered.slices.holding(offset, self.cached_as.as_deref(), &key, decompress)?;
         Ok(entered.record.insert(ExpandedRecord::first_of(slice)?).advance_to(offset)?)

@@ -5,7 +5,7 @@
 
 use super::frame_cursor::RecordPosition;
 use crate::log::format::protobuf::{Fields, put_varint};
-use crate::log::index::Entry;
+use crate::log::index::IndexEntry;
 use crate::log::types::{Offset, Position};
 
 /// The most memory that the lengths may take. A segment of 1 GiB with records of 1 KiB takes 2 MiB.
@@ -58,12 +58,13 @@ impl FrameLengths {
 
     /// The index entries of the frames, in a segment that starts at `base`; `None` if the lengths
     /// aren't known.
-    pub(in crate::log) fn entries(&self, base: Offset) -> Option<impl Iterator<Item = Entry>> {
+    pub(in crate::log) fn entries(&self, base: Offset) -> Option<impl Iterator<Item = IndexEntry>> {
         let mut fields = Fields { rest: self.lengths.as_deref()? };
         let RecordPosition { mut offset, position: Position(mut position) } = self.start;
         Some(std::iter::from_fn(move || {
             let frame_bytes = fields.varint().ok()?;
-            let entry = Entry { relative: offset.relative_to(base)?, position: Position(position) };
+            let entry =
+                IndexEntry { relative: offset.relative_to(base)?, position: Position(position) };
             offset = offset.next();
             position += frame_bytes;
             Some(entry)
@@ -82,11 +83,11 @@ mod tests {
     fn entries_are_where_the_frames_are() {
         let mut lengths = FrameLengths::new(START);
         [22, 300, 1 << 20].into_iter().for_each(|frame_bytes| lengths.note(frame_bytes));
-        let entry = |relative, position| Entry {
+        let entry = |relative, position| IndexEntry {
             relative: RelativeOffset(relative),
             position: Position(position),
         };
-        let entries: Vec<Entry> = lengths.entries(Offset(100)).expect("known").collect();
+        let entries: Vec<IndexEntry> = lengths.entries(Offset(100)).expect("known").collect();
         assert_eq!(entries, [entry(5, 1000), entry(6, 1022), entry(7, 1322)]);
     }
 

@@ -10,7 +10,7 @@ const MAX_ADJACENT_HITS: u32 = 8;
 
 /// The part of a record in which a [`Selector`] expects its literals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Part {
+pub(crate) enum RecordPart {
     Value,
     KeyOrHeader,
 }
@@ -20,7 +20,7 @@ pub(crate) trait Selector: Send + Sync {
     fn matches(&self, record: &RecordRef<'_>) -> bool;
 
     /// The part in which every matching record has one of the selector's literals; `None` if there are no literals.
-    fn literal_part(&self) -> Option<Part>;
+    fn literal_part(&self) -> Option<RecordPart>;
 
     /// Where the first of those literals begins in any bytes.
     fn find_literal(&self, bytes: &[u8]) -> Option<usize>;
@@ -153,7 +153,7 @@ impl Selector for EveryRecord {
         true
     }
 
-    fn literal_part(&self) -> Option<Part> {
+    fn literal_part(&self) -> Option<RecordPart> {
         None
     }
 

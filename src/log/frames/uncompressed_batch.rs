@@ -11,7 +11,7 @@ use crate::log::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
 use crate::log::format::stored_batch::record_check::RecordCheck;
 use crate::log::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
-use crate::log::format::stored_batch::{MISMATCH, PLAIN_BYTES, Place, StoredBatch};
+use crate::log::format::stored_batch::{MISMATCH, PLAIN_BYTES, RecordBoundary, StoredBatch};
 use crate::log::types::Offset;
 
 /// An uncompressed batch whose outline is intact, and a reader's place in it.
@@ -22,8 +22,8 @@ pub(in crate::log) struct UncompressedBatch {
     pub(in crate::log) position: u64,
     pub(in crate::log) n_bytes: u64,
     end: u64,
-    next: Place,
-    verified: Place,
+    next: RecordBoundary,
+    verified: RecordBoundary,
     /// The offset of the record that was expanded last, and the bytes that it takes in the batch.
     expanded: Option<(Offset, usize)>,
     /// The frame of that record.
@@ -68,8 +68,8 @@ impl UncompressedBatch {
             position,
             n_bytes: tail.end,
             end,
-            next: Place::default(),
-            verified: Place::default(),
+            next: RecordBoundary::default(),
+            verified: RecordBoundary::default(),
             expanded: None,
             frame: Vec::new(),
         }))
@@ -106,11 +106,11 @@ impl UncompressedBatch {
     }
 
     /// The bytes from `place` on that are in the buffer.
-    fn held_from<'a>(&self, reader: &'a FrameReader, place: Place) -> &'a [u8] {
+    fn held_from<'a>(&self, reader: &'a FrameReader, place: RecordBoundary) -> &'a [u8] {
         reader.held(self.position_of(place))
     }
 
-    const fn position_of(&self, place: Place) -> u64 {
+    const fn position_of(&self, place: RecordBoundary) -> u64 {
         self.position + (self.outline.head_bytes + place.position) as u64
     }
 
@@ -186,7 +186,7 @@ impl UncompressedBatch {
 
     /// Where a run can begin that has `offset` first. A record of the batch must have been expanded before, since only
     /// such a record has the checksum by which a scan later recognizes its log.
-    pub(in crate::log) fn start_of_run(&self, offset: Offset) -> Option<Place> {
+    pub(in crate::log) fn start_of_run(&self, offset: Offset) -> Option<RecordBoundary> {
         let is_next = self.batch().offset.plus(self.next.n_records) == offset;
         (is_next && self.expanded.is_some()).then_some(self.next)
     }
@@ -200,7 +200,7 @@ impl UncompressedBatch {
         until: Offset,
         selector: Option<&dyn Selector>,
         mut take: impl FnMut(RecordRef<'_>) -> bool,
-    ) -> Place {
+    ) -> RecordBoundary {
         let n_wanted = until.since(self.batch().offset);
         let first = self.next.position;
         let held = self.held_from(reader, self.next);
@@ -233,7 +233,7 @@ impl UncompressedBatch {
         reader: &FrameReader,
         until: Offset,
         frames: &mut Vec<u8>,
-    ) -> Place {
+    ) -> RecordBoundary {
         let batch = &self.outline.batch;
         let n_available = until.since(batch.offset).min(self.verified.n_records);
         let mut records = UncompressedRecords::new(batch, self.verified_bytes(reader), self.next);

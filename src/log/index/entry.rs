@@ -17,12 +17,12 @@ pub(in crate::log) type EntryBytes = [u8; ENTRY_BYTES as usize];
 
 /// A record's relative offset, and the position of its frame in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::log) struct Entry {
+pub(in crate::log) struct IndexEntry {
     pub(in crate::log) relative: RelativeOffset,
     pub(in crate::log) position: Position,
 }
 
-impl Entry {
+impl IndexEntry {
     #[inline]
     pub(in crate::log) fn to_bytes(self) -> EntryBytes {
         let mut bytes = [0; ENTRY_BYTES as usize];
@@ -32,9 +32,9 @@ impl Entry {
     }
 
     #[inline]
-    pub(in crate::log) fn from_bytes(bytes: EntryBytes) -> Entry {
+    pub(in crate::log) fn from_bytes(bytes: EntryBytes) -> IndexEntry {
         let [r0, r1, r2, r3, position @ ..] = bytes;
-        Entry {
+        IndexEntry {
             relative: RelativeOffset(u32::from_be_bytes([r0, r1, r2, r3])),
             position: Position(u64::from_be_bytes(position)),
         }
@@ -45,10 +45,10 @@ impl Entry {
 pub(in crate::log) fn read_entry(
     file: &dyn StorageFile,
     relative: u64,
-) -> io::Result<Option<Entry>> {
+) -> io::Result<Option<IndexEntry>> {
     let mut bytes = [0; ENTRY_BYTES as usize];
     let n_read = read_full(file, &mut bytes, relative * ENTRY_BYTES)?;
-    Ok((n_read == bytes.len()).then(|| Entry::from_bytes(bytes)))
+    Ok((n_read == bytes.len()).then(|| IndexEntry::from_bytes(bytes)))
 }
 
 /// Counts the entries from the start of the file up to the first gap. The caller knows that the

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Arc, OnceLock};
 
-use super::entry::{ENTRY_BYTES, Entry, EntryBytes, RELATIVE_BYTES, read_entry};
+use super::entry::{ENTRY_BYTES, EntryBytes, IndexEntry, RELATIVE_BYTES, read_entry};
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::system::mmap::Mapping;
 use crate::log::system::quota::{Quota, Share};
@@ -65,9 +65,9 @@ struct HeldEntries {
 }
 
 impl HeldEntries {
-    fn get(&self, relative: u64) -> Option<Entry> {
+    fn get(&self, relative: u64) -> Option<IndexEntry> {
         let number = usize::try_from(relative.checked_sub(self.first)?).ok()?;
-        self.entries.get(number).copied().map(Entry::from_bytes)
+        self.entries.get(number).copied().map(IndexEntry::from_bytes)
     }
 }
 
@@ -92,14 +92,14 @@ impl MappedIndex {
 
     /// Loads entry `relative`, which has to lie inside the file.
     #[inline]
-    pub(super) fn load(&self, relative: u64) -> Option<Entry> {
+    pub(super) fn load(&self, relative: u64) -> Option<IndexEntry> {
         let Some(mapping) = self.chunk(relative).ok()? else {
             return read_entry(&*self.file, relative).ok()?;
         };
         let word = word_of(relative);
         let high = u64::from(mapping.load(word + 1));
         let low = u64::from(mapping.load(word + 2));
-        Some(Entry {
+        Some(IndexEntry {
             relative: RelativeOffset(mapping.load(word)),
             position: Position(high << 32 | low),
         })
@@ -149,7 +149,7 @@ impl MappedIndex {
     }
 
     /// Entry `relative`, if it is held.
-    pub(super) fn held_entry(&self, relative: u64) -> Option<Entry> {
+    pub(super) fn held_entry(&self, relative: u64) -> Option<IndexEntry> {
         self.held.lock().get(relative)
     }
 
@@ -272,7 +272,7 @@ mod tests {
         let index =
             MappedIndex::new(fs::testing::file_of(&[]), Access::ReadWrite, 2 * CHUNK_ENTRIES);
         let numbers = CHUNK_ENTRIES - 2..CHUNK_ENTRIES + 3;
-        let entry = |number: u64| Entry {
+        let entry = |number: u64| IndexEntry {
             relative: RelativeOffset(number as u32),
             position: Position(number << 20),
         };
@@ -281,7 +281,7 @@ mod tests {
 
         index.store(numbers.start, &entries).expect("stored");
 
-        let loaded = numbers.filter_map(|number| index.load(number)).map(Entry::to_bytes);
+        let loaded = numbers.filter_map(|number| index.load(number)).map(IndexEntry::to_bytes);
         assert_eq!(Vec::from_iter(loaded), entries);
     }
 
@@ -293,7 +293,7 @@ mod tests {
         let index = MappedIndex { mappings: ONE_MAPPING.share(), ..index };
         let numbers = CHUNK_ENTRIES - 2..CHUNK_ENTRIES + 2;
         let entries = Vec::from_iter(numbers.clone().map(|number| {
-            Entry { relative: RelativeOffset(number as u32), position: Position(number * 30) }
+            IndexEntry { relative: RelativeOffset(number as u32), position: Position(number * 30) }
                 .to_bytes()
         }));
         index.reserve(0, numbers.end, false).expect("room");
@@ -301,7 +301,7 @@ mod tests {
         // The second chunk gets the mapping, since entries are stored from the last to the first.
         index.store(numbers.start, &entries).expect("stored");
 
-        let loaded = numbers.filter_map(|number| index.load(number)).map(Entry::to_bytes);
+        let loaded = numbers.filter_map(|number| index.load(number)).map(IndexEntry::to_bytes);
         assert_eq!(Vec::from_iter(loaded), entries);
         assert_eq!(index.chunks.iter().filter_map(OnceLock::get).count(), 1);
         drop(index);

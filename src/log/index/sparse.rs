@@ -1,12 +1,12 @@
 //! A small index in memory, for a segment whose index file isn't reliable.
 
-use super::entry::Entry;
+use super::entry::IndexEntry;
 use crate::log::types::Position;
 
 /// The positions of some records of a store, in order.
 #[derive(Clone, Debug, Default)]
 pub(in crate::log) struct SparseIndex {
-    entries: Vec<Entry>,
+    entries: Vec<IndexEntry>,
     /// The next frame at or after this position gets an entry.
     next_at: u64,
 }
@@ -17,7 +17,7 @@ impl SparseIndex {
 
     /// Takes the position of every frame, in order, and keeps some of them.
     #[inline]
-    pub(in crate::log) fn note(&mut self, entry: Entry) {
+    pub(in crate::log) fn note(&mut self, entry: IndexEntry) {
         if self.wants(entry.position) {
             self.keep(entry);
         }
@@ -30,13 +30,13 @@ impl SparseIndex {
     }
 
     /// Keeps a position that is needed for certain, such as that of the first frame after damage.
-    pub(in crate::log) fn keep(&mut self, entry: Entry) {
+    pub(in crate::log) fn keep(&mut self, entry: IndexEntry) {
         self.next_at = entry.position.0 + Self::SPACING_BYTES;
         self.entries.push(entry);
     }
 
     /// The last entry at or before record `relative`.
-    pub(in crate::log) fn floor(&self, relative: u64) -> Option<Entry> {
+    pub(in crate::log) fn floor(&self, relative: u64) -> Option<IndexEntry> {
         let n_before =
             self.entries.partition_point(|entry| u64::from(entry.relative.0) <= relative);
         n_before.checked_sub(1).map(|last| self.entries[last])

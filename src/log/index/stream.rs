@@ -3,7 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
-use super::entry::{ENTRY_BYTES, Entry};
+use super::entry::{ENTRY_BYTES, IndexEntry};
 use crate::log::system::fs::{self, StorageFile, read_full};
 use crate::log::types::Position;
 
@@ -23,7 +23,7 @@ impl<'a> EntryWriter<'a> {
         EntryWriter { file, position: first * ENTRY_BYTES, block: Vec::new() }
     }
 
-    pub(in crate::log) fn put(&mut self, entry: Entry) -> io::Result<()> {
+    pub(in crate::log) fn put(&mut self, entry: IndexEntry) -> io::Result<()> {
         self.block.extend_from_slice(&entry.to_bytes());
         if self.block.len() >= Self::BLOCK_BYTES { self.flush() } else { Ok(()) }
     }
@@ -71,14 +71,14 @@ impl EntryReader {
             return false;
         };
         entries.iter().zip(positions).zip(relative..).all(|((bytes, position), relative)| {
-            let entry = Entry::from_bytes(*bytes);
+            let entry = IndexEntry::from_bytes(*bytes);
             u64::from(entry.relative.0) == relative && entry.position == *position
         })
     }
 
     /// Entry `relative`; `None` past the end of the file.
     #[inline(always)]
-    pub(in crate::log) fn entry(&mut self, relative: u64) -> io::Result<Option<Entry>> {
+    pub(in crate::log) fn entry(&mut self, relative: u64) -> io::Result<Option<IndexEntry>> {
         let first = relative - relative % Self::BLOCK_ENTRIES;
         if first != self.first {
             self.n_filled = read_full(&*self.file, &mut self.block, first * ENTRY_BYTES)?;
@@ -86,6 +86,6 @@ impl EntryReader {
         }
         let at = ((relative - first) * ENTRY_BYTES) as usize;
         let bytes = self.block[..self.n_filled].get(at..).and_then(<[u8]>::first_chunk);
-        Ok(bytes.map(|bytes| Entry::from_bytes(*bytes)))
+        Ok(bytes.map(|bytes| IndexEntry::from_bytes(*bytes)))
     }
 }

@@ -12,7 +12,8 @@ fn new_file() -> (tempfile::TempDir, Arc<dyn StorageFile>) {
 
 /// The first entries of a segment whose frames have 30 bytes each.
 fn entries(n_entries: u32) -> Vec<EntryBytes> {
-    let entry = |n| Entry { relative: RelativeOffset(n), position: Position(u64::from(n) * 30) };
+    let entry =
+        |n| IndexEntry { relative: RelativeOffset(n), position: Position(u64::from(n) * 30) };
     (0..n_entries).map(|n| entry(n).to_bytes()).collect()
 }
 
@@ -53,7 +54,8 @@ fn all_entries_of_a_large_first_batch_are_written() {
     index.reserve(0, 1000, false).expect("room");
     index.store(0, &entries(1000)).expect("stored");
     assert_eq!(count_entries(&*file, 0).expect("a count"), 1000);
-    let loaded: Vec<_> = (0..1000).filter_map(|n| index.load(n)).map(Entry::to_bytes).collect();
+    let loaded: Vec<_> =
+        (0..1000).filter_map(|n| index.load(n)).map(IndexEntry::to_bytes).collect();
     assert_eq!(loaded, entries(1000));
 }
 

@@ -15,15 +15,15 @@ use crate::log::opening::inventory::{
 };
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::SegmentReport;
-use crate::log::opening::survey::Survey;
+use crate::log::opening::survey::LogSurvey;
 use crate::log::raft::RaftDir;
 use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::view::View;
-use crate::log::segment::bounds::{Bounds, create_empty_segment};
+use crate::log::segment::bounds::{LogBounds, create_empty_segment};
 use crate::log::segment::own_store::{FirstFrame, FirstFrames};
 use crate::log::segment::segment_list::SegmentList;
 use crate::log::segment::{Lookup, Segment};
-use crate::log::system::dir::{Listing, LogDir, SegmentFiles};
+use crate::log::system::dir::{DirListing, LogDir, SegmentFiles};
 use crate::log::system::fs::{FileSystem, OsFileSystem, StorageFile};
 use crate::log::system::threading::Mutex;
 use crate::log::system::writer_lock::WriterLock;
@@ -221,8 +221,8 @@ impl Log {
         role: Role,
         recover_segments: impl FnOnce(
             &LogDir,
-            Listing,
-            Option<Bounds>,
+            DirListing,
+            Option<LogBounds>,
             &LogConfig,
         ) -> Result<RecoveryPlan, LogError>,
     ) -> Result<Log, LogError> {
@@ -237,8 +237,8 @@ impl Log {
         keeper: BoundsKeeper,
         recover_segments: impl FnOnce(
             &LogDir,
-            Listing,
-            Option<Bounds>,
+            DirListing,
+            Option<LogBounds>,
             &LogConfig,
         ) -> Result<RecoveryPlan, LogError>,
     ) -> Result<Log, LogError> {
@@ -250,7 +250,7 @@ impl Log {
             BoundsKeeper::Writer => Log::load_bounds(&dir, &mut listing, &config)?,
             BoundsKeeper::Backup => None,
         };
-        let Listing { has_bounds, has_time_index, .. } = listing;
+        let DirListing { has_bounds, has_time_index, .. } = listing;
         let plan = recover_segments(&dir, listing, bounds, &config)?;
         if let Some(observer) = &config.observer {
             observer.opened(&plan.recovery, stopwatch.lap());
@@ -322,12 +322,12 @@ impl Log {
 /// Examines all segments and repairs what costs no records. Changes nothing if there is damage.
 fn recover_all(
     dir: &LogDir,
-    listing: Listing,
-    bounds: Option<Bounds>,
+    listing: DirListing,
+    bounds: Option<LogBounds>,
     config: &LogConfig,
     names: Names,
 ) -> Result<RecoveryPlan, LogError> {
-    let Listing { segments, has_producers, .. } = listing;
+    let DirListing { segments, has_producers, .. } = listing;
     if has_producers && segments.is_empty() {
         // The table is that of an earlier log.
         dir.remove_producers()?;
@@ -375,8 +375,8 @@ fn recover_all(
 /// The damaged ones stay as they are, and the offsets that are missing before the new one keep a loss known.
 fn recover_past_damage(
     dir: &LogDir,
-    listing: Listing,
-    bounds: Option<Bounds>,
+    listing: DirListing,
+    bounds: Option<LogBounds>,
     config: &LogConfig,
 ) -> Result<RecoveryPlan, LogError> {
     let mut plan = recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)?;
@@ -399,11 +399,11 @@ fn recover_past_damage(
 
 /// Removes the indexes after a copy's last store, which a transfer leaves if it is cut short. The lost records can then
 /// be copied again. Those indexes stay unless the bounds prove the loss, too. Returns the new listing.
-fn remove_indexes_of_lost_end(dir: &LogDir, listing: Listing) -> Result<Listing, LogError> {
+fn remove_indexes_of_lost_end(dir: &LogDir, listing: DirListing) -> Result<DirListing, LogError> {
     let n_kept = listing.segments.iter().rposition(|files| files.has_store).map_or(0, |at| at + 1);
     let lost = &listing.segments[n_kept..];
     let Some(newest) = lost.last() else { return Ok(listing) };
-    let Some(bounds) = Bounds::load(dir)?.filter(|bounds| bounds.end > newest.base) else {
+    let Some(bounds) = LogBounds::load(dir)?.filter(|bounds| bounds.end > newest.base) else {
         return Ok(listing);
     };
     lost.iter().rev().try_for_each(|files| dir.remove_segment(*files))?;
@@ -513,7 +513,7 @@ impl Log {
         if !purpose.tolerates(LossKind::AllSegments) {
             return Ok(false);
         }
-        let Some(bounds) = Bounds::load(dir)? else { return Ok(false) };
+        let Some(bounds) = LogBounds::load(dir)? else { return Ok(false) };
         if bounds.safe_end() <= initial_offset || !dir.list()?.segments.is_empty() {
             return Ok(false);
         }
@@ -539,28 +539,28 @@ impl Log {
     /// else its server and all named logs would be unavailable.
     fn load_bounds(
         dir: &LogDir,
-        listing: &mut Listing,
+        listing: &mut DirListing,
         config: &LogConfig,
-    ) -> Result<Option<Bounds>, LogError> {
+    ) -> Result<Option<LogBounds>, LogError> {
         if !listing.has_bounds {
             return Ok(None);
         }
         // A node's checkpoint has the bounds of its logs.
         let is_standalone = config.commit == CommitPolicy::OnAppend;
-        let found = if is_standalone { Bounds::load(dir)? } else { None };
+        let found = if is_standalone { LogBounds::load(dir)? } else { None };
         if is_standalone && !listing.segments.is_empty() {
             return Ok(found);
         }
 
         // A caller that starts a new log behind the old one's end uses no offset twice.
-        let is_lost = |found: &Bounds| found.safe_end() > config.initial_offset;
+        let is_lost = |found: &LogBounds| found.safe_end() > config.initial_offset;
         let Some(found) = found.filter(|found| is_lost(found) && !dir.is_in_incomplete_copy())
         else {
             listing.has_bounds = false;
-            return Bounds::remove(dir).map(|()| None);
+            return LogBounds::remove(dir).map(|()| None);
         };
         // The empty segment could pass for the newest one, so only an end still proves the loss.
-        let closed = Bounds::new(found.first, found.safe_end());
+        let closed = LogBounds::new(found.first, found.safe_end());
         if closed != found {
             closed.save_durably(dir)?;
         }
@@ -571,7 +571,7 @@ impl Log {
 
     /// Takes over the bounds that opening has `found`. If damage stops the log, the file stays as it is, since it may
     /// be the proof.
-    pub(super) fn begin_bounds(&self, found: Option<Bounds>, has_file: bool) {
+    pub(super) fn begin_bounds(&self, found: Option<LogBounds>, has_file: bool) {
         let oldest = self.view.segments_start();
         let first = found.map_or(oldest, |found| found.first.min(oldest));
         *self.missing_start.lock() = first..oldest;
@@ -638,8 +638,8 @@ impl Log {
         dir: &LogDir,
         config: LogConfig,
         start: Offset,
-    ) -> Result<(Log, Survey), LogError> {
-        let mut survey = Survey::default();
+    ) -> Result<(Log, LogSurvey), LogError> {
+        let mut survey = LogSurvey::default();
         let lock = WriterLock::take(dir)?;
         let log =
             Log::recover_by(dir.clone(), lock, config, Role::Standalone, |dir, listing, _, _| {

@@ -13,7 +13,7 @@ use crate::log::format::record::Record;
 use crate::log::index::Index;
 use crate::log::log::producers::transfer;
 use crate::log::log::{CommittedLog, Log};
-use crate::log::opening::missing_files::MissingFiles;
+use crate::log::opening::missing_files::FileLoss;
 use crate::log::reading::frames::{FrameForm, Frames};
 use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::scan::Scan;
@@ -36,8 +36,8 @@ impl Log {
     }
 
     /// The files that are gone, and that the log doesn't have open either.
-    pub(crate) fn missing_files(&self) -> MissingFiles {
-        MissingFiles::of(&self.view, &self.recovery)
+    pub(crate) fn missing_files(&self) -> FileLoss {
+        FileLoss::of(&self.view, &self.recovery)
     }
 
     /// Rolls at the latest at this size, until the log is closed. It is for a log that was opened before its server's

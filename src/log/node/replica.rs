@@ -46,7 +46,7 @@ use self::claim::Candidates;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::catalog::{Ballast, Catalog, LogEntry, LogSettings, LogsFolder, StoredLog};
 use crate::log::checking::replica::check_log;
-use crate::log::directory::open_logs::{Files, OpenLogs};
+use crate::log::directory::open_logs::{OpenLogFiles, OpenLogs};
 use crate::log::log::Log;
 use crate::log::log::producers::ProducerBudget;
 use crate::log::node::wal::MemberLog;
@@ -100,7 +100,7 @@ pub(crate) struct Replica {
     /// Held while an entry is applied. Locked before any log.
     applier: Mutex<Applier>,
     /// Held briefly, never across a system call.
-    state: Mutex<State>,
+    state: Mutex<ReplicaState>,
     open: OpenLogs<AppliedLog>,
     /// Held briefly, never across a system call.
     candidates: Mutex<Candidates>,
@@ -120,7 +120,7 @@ struct Applier {
 
 /// The state machine.
 #[derive(Debug)]
-struct State {
+struct ReplicaState {
     applied: Option<EntryId>,
     last_round: u64,
     n_appended: u64,
@@ -142,14 +142,14 @@ struct State {
     durable: Arc<Checkpoint>,
 }
 
-impl State {
+impl ReplicaState {
     fn next_index(&self) -> u64 {
         self.applied.map_or(0, |applied| applied.index + 1)
     }
 }
 
 impl Replica {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ReplicaState> {
         self.state.lock()
     }
 
@@ -294,14 +294,15 @@ impl Replica {
         // deleted one.
         log.check_exists()?;
         // If closing an idle log fails, `close_log` records the failure, and the next entry or checkpoint reports it.
-        let close_idle = |idle: &AppliedLog, files: &mut Files| drop(self.close_log(idle, files));
+        let close_idle =
+            |idle: &AppliedLog, files: &mut OpenLogFiles| drop(self.close_log(idle, files));
         let work = |open: &Log| log.check_exists().and_then(|()| work(open));
         let done = self.open.with_log(log, |closed| self.open_log(log, closed), close_idle, work);
         let done = done.map_err(|error| self.explain_loss(log, error));
         done.inspect_err(|error| self.note_damage(log, error))
     }
 
-    fn open_log(&self, log: &AppliedLog, closed: &Files) -> Result<Arc<Log>, LogError> {
+    fn open_log(&self, log: &AppliedLog, closed: &OpenLogFiles) -> Result<Arc<Log>, LogError> {
         log.check_exists()?;
         self.check_working()?;
         let as_damage = |error: LogError| {
@@ -325,7 +326,7 @@ impl Replica {
     }
 
     /// Opens the files of a closed log. If they are damaged, that takes a node with peers.
-    fn open_files(&self, log: &AppliedLog, closed: &Files) -> Result<Log, LogError> {
+    fn open_files(&self, log: &AppliedLog, closed: &OpenLogFiles) -> Result<Log, LogError> {
         let stored = log.stored_in(closed);
         let has_peers = || has_peers(&self.folder.root, &self.config);
         // An ordinary recovery might take a damaged end for a torn tail, and cut it off.
@@ -387,11 +388,11 @@ impl Replica {
 
     /// Closes a log, which syncs it. A failure is recorded while the caller still has `files` locked. Otherwise a
     /// checkpoint could find the log closed, and assume that its records are durable.
-    fn close_log(&self, log: &AppliedLog, files: &mut Files) -> Result<(), LogError> {
+    fn close_log(&self, log: &AppliedLog, files: &mut OpenLogFiles) -> Result<(), LogError> {
         match files {
             // If the log is waiting for free space, try to resume it first. If the disk is still full, the log stays
             // open, because a failed close would stop the node.
-            Files::Open(open) if open.permanent_rejection().is_none() => open.resume()?,
+            OpenLogFiles::Open(open) if open.permanent_rejection().is_none() => open.resume()?,
             _ => {}
         }
         files.log().inspect(|open| log.producers.note_close(open));
@@ -769,7 +770,7 @@ impl Extent {
     }
 }
 
-impl State {
+impl ReplicaState {
     /// Remembers the fingerprint of the entry that was just applied.
     fn note_fingerprint(&mut self) {
         if self.history.len() == MAX_HISTORY {

@@ -28,7 +28,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::checking::losses::OLD_VOTE;
 use crate::log::log::{CommittedLog, Log};
 use crate::log::raft::{
-    CommittedEnd, CommittedFile, ControlEntry, DurableFile, Journal, Keep, Pending, RaftDir,
+    CommittedEnd, CommittedFile, ControlEntry, DurableFile, Journal, Keep, PendingRemoval, RaftDir,
     Watermark,
 };
 use crate::log::types::{LogError, Offset, Recovery};
@@ -37,9 +37,9 @@ use crate::log::writing::received::ReceivedBatch;
 use crate::log::writing::writer::{Appended, Writer};
 use entry_index::{Batch, EntryIndex};
 
-pub use crate::log::raft::{Boundary, Control, Identity, Vote};
+pub use crate::log::raft::{Boundary, Control, NodeIdentity, Vote};
 pub use crate::log::types::EntryId;
-pub use entry::{Entry, Lag, Payload, Stored, StoredEntry, StoredPayload};
+pub use entry::{AppendedEntry, Lag, NewEntry, Payload, StoredEntry, StoredPayload};
 pub use open::{Seat, Summary};
 
 /// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
@@ -59,7 +59,7 @@ pub struct MemberLog {
     /// Locked after `files`, and before `index`.
     durable_file: Mutex<DurableFile>,
     committed_file: CommittedFile,
-    identity: Identity,
+    identity: NodeIdentity,
     /// The newest segment in which the scrub or a read has found damage: its base offset, and what is wrong.
     pub(in crate::log::node) damage: Mutex<Option<(Offset, String)>>,
 }
@@ -103,7 +103,7 @@ impl MemberLog {
 
     /// This node's ID, cluster ID and incarnation.
     #[must_use]
-    pub fn identity(&self) -> Identity {
+    pub fn identity(&self) -> NodeIdentity {
         self.identity
     }
 
@@ -307,7 +307,7 @@ impl MemberLog {
     /// - `EntryRefused`: it doesn't follow the last entry, or isn't a whole batch; `RecordTooLarge`, `BatchTooLarge`,
     ///   `ReservedType`, `EmptyBatch`. Those before it were appended.
     /// - Why the log rejects entries, or an I/O error. Then it rejects entries until it's opened again, or resumed.
-    pub fn append(&self, entries: &[Entry<'_>]) -> Result<Vec<Stored>, LogError> {
+    pub fn append(&self, entries: &[NewEntry<'_>]) -> Result<Vec<AppendedEntry>, LogError> {
         let mut files = self.files();
         // A control entry may fit on a disk that is too full for records. Batches are checked later.
         files.check_controls(&self.log)?;
@@ -322,13 +322,13 @@ impl MemberLog {
                         Payload::Batch { .. } | Payload::Frames(_) => None,
                     });
                 let controls: Vec<_> = controls.collect();
-                stored.extend(iter::repeat_n(Stored::Control, controls.len()));
+                stored.extend(iter::repeat_n(AppendedEntry::Control, controls.len()));
                 self.append_controls(&mut files, controls)?;
                 continue;
             }
 
             let Batches { appended, rejection } = self.append_batches(&entries[stored.len()..])?;
-            stored.extend(appended.iter().map(|(_, appended)| Stored::Records {
+            stored.extend(appended.iter().map(|(_, appended)| AppendedEntry::Records {
                 first: appended.first_offset,
                 next: appended.last_offset.next(),
             }));
@@ -337,7 +337,7 @@ impl MemberLog {
                 Some(LogError::OffsetMismatch { expected, next }) => {
                     let void = Control::Void { expected, next };
                     self.append_controls(&mut files, vec![(entries[stored.len()].id, void)])?;
-                    stored.push(Stored::Void { expected, next });
+                    stored.push(AppendedEntry::Void { expected, next });
                 }
                 Some(rejection) => return Err(rejection),
             }
@@ -346,7 +346,7 @@ impl MemberLog {
     }
 
     /// Checks that the indexes have no gap, and that terms never fall.
-    fn check_order(&self, entries: &[Entry<'_>]) -> Result<(), LogError> {
+    fn check_order(&self, entries: &[NewEntry<'_>]) -> Result<(), LogError> {
         let index = self.index();
         let mut next_index = index.next_index();
         let mut term = index.last.map_or(0, |last| last.term);
@@ -383,7 +383,7 @@ impl MemberLog {
     }
 
     /// Writes the batches at the start of `entries` with one call, up to the first one that is rejected.
-    fn append_batches(&self, entries: &[Entry<'_>]) -> Result<Batches, LogError> {
+    fn append_batches(&self, entries: &[NewEntry<'_>]) -> Result<Batches, LogError> {
         let mut batches = Batches::default();
         let mut writer = self.log.writer();
         for entry in entries {
@@ -411,7 +411,7 @@ impl MemberLog {
 }
 
 /// Stages a batch; `None` for a control entry.
-fn stage(writer: &mut Writer, entry: &Entry<'_>) -> Result<Option<Appended>, LogError> {
+fn stage(writer: &mut Writer, entry: &NewEntry<'_>) -> Result<Option<Appended>, LogError> {
     match &entry.payload {
         Payload::Control(_) => Ok(None),
         Payload::Batch { records, expected_offset } => {
@@ -526,8 +526,8 @@ impl MemberLog {
     fn finish_removal(&self, files: &mut RaftFiles) -> Result<(), LogError> {
         let next_offset = self.index().next_offset;
         let removed = match files.journal.state().pending() {
-            Some(Pending::Truncate { .. }) => self.log.truncate_after(next_offset),
-            Some(Pending::Wipe) => self.wipe(files.journal.state().snapshot()),
+            Some(PendingRemoval::Truncate { .. }) => self.log.truncate_after(next_offset),
+            Some(PendingRemoval::Wipe) => self.wipe(files.journal.state().snapshot()),
             None => Ok(()),
         };
         let finished = removed.and_then(|()| files.journal.finish());

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
 use super::recovery_scan::{IntactVisitor, RecoveryScan};
-use super::segment_state::{Files, LastRecord, SegmentReport, State};
+use super::segment_state::{ExaminedFiles, LastRecord, SegmentReport, SegmentState};
 use crate::log::format::pack::{BlockKind, Table};
 use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::RecordPosition;
@@ -102,10 +102,10 @@ pub(in crate::log) fn examine_fully(
     }
     walk.run(&mut report, visitor).map_err(failed)?;
 
-    if let State::Unclean { .. } = report.state {
+    if let SegmentState::Unclean { .. } = report.state {
         match (is_clean, is_live) {
-            (true, _) => report.state = State::Clean,
-            (_, true) => report.state = State::Live,
+            (true, _) => report.state = SegmentState::Clean,
+            (_, true) => report.state = SegmentState::Live,
             _ => {}
         }
     }
@@ -151,7 +151,7 @@ pub(in crate::log) fn examine_known(
 
     let end = extent.end.min(store.len()?);
     let start = RecordPosition { offset: base, position: Position(0) };
-    let mut walk = RecoveryScan::new(dir, &report, &Files { store, index: None }, start)?;
+    let mut walk = RecoveryScan::new(dir, &report, &ExaminedFiles { store, index: None }, start)?;
     walk.expect(SegmentExtent { end, ..extent });
     if depth == CheckDepth::Checksums {
         walk.skip_intact_frames(on_progress);
@@ -179,7 +179,7 @@ pub(in crate::log) fn or_its_pack<T>(
 
 /// The files of a segment that is about to be examined.
 enum OpenSegment {
-    Whole(SegmentReport, Files),
+    Whole(SegmentReport, ExaminedFiles),
     /// The store is missing, so there is an index at most. That has been examined already.
     Storeless(SegmentReport),
 }
@@ -192,7 +192,7 @@ pub(super) fn blank_report(files: SegmentFiles) -> SegmentReport {
         index_len: 0,
         extent: SegmentExtent::default(),
         last: LastRecord::default(),
-        state: State::Clean,
+        state: SegmentState::Clean,
         pack: None,
         n_in_lost_blocks: 0,
     }
@@ -208,7 +208,7 @@ fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogErr
     let len = |file: &Arc<dyn StorageFile>, path| {
         file.len().map_err(|error| LogError::io("stat", path, error))
     };
-    let files = Files::open(dir, files, Access::Read)?;
+    let files = ExaminedFiles::open(dir, files, Access::Read)?;
     report.store_len = len(&files.store, &store_path)?;
     // If the call fails, a reader only examines the segment again at its next refresh.
     report.store_id = files.store.id().ok().flatten();
@@ -220,7 +220,7 @@ fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogErr
 
 /// Checks in constant time whether the segment was closed cleanly: its index is a whole number of
 /// entries, and the last entry's frame is valid and ends where the store ends.
-fn examine_clean(report: &mut SegmentReport, files: &Files) -> std::io::Result<bool> {
+fn examine_clean(report: &mut SegmentReport, files: &ExaminedFiles) -> std::io::Result<bool> {
     let Some(index) = &files.index else { return Ok(false) };
     if !report.was_closed() {
         return Ok(false);
@@ -245,13 +245,13 @@ fn examine_clean(report: &mut SegmentReport, files: &Files) -> std::io::Result<b
 }
 
 /// Counts the records that the index calls committed, while another process writes the segment.
-fn examine_live(report: &mut SegmentReport, files: &Files) -> std::io::Result<bool> {
+fn examine_live(report: &mut SegmentReport, files: &ExaminedFiles) -> std::io::Result<bool> {
     let index = files.index.as_ref();
     let nothing = SegmentExtent::default();
     let extent = live_extent(&files.store, index, report.base(), nothing)?;
     let Some(extent) = extent else { return Ok(false) };
     report.extent = extent;
-    report.state = State::Live;
+    report.state = SegmentState::Live;
     Ok(true)
 }
 
@@ -331,7 +331,7 @@ fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentR
         report.extent.n_records = n_entries.max(1);
         let mut damage = Damage::default();
         damage.add(DamagedRange { first, offsets: at.offset..report.next(), n_bytes: 0 });
-        report.state = State::Damaged { sparse: SparseIndex::default(), damage };
+        report.state = SegmentState::Damaged { sparse: SparseIndex::default(), damage };
     }
     Ok(report)
 }
@@ -339,9 +339,9 @@ fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentR
 /// Where recovery starts to read: at the last entry with an intact frame, or earlier. Frames written together with that
 /// one may not have reached the disk, so it starts before all that the frame calls unsynced. The record before those is
 /// read as well: if their batch has no end, the segment is truncated after it.
-fn walk_start(report: &SegmentReport, files: &Files) -> std::io::Result<RecordPosition> {
+fn walk_start(report: &SegmentReport, files: &ExaminedFiles) -> std::io::Result<RecordPosition> {
     let start = RecordPosition { offset: report.base(), position: Position(0) };
-    let Files { store, index: Some(index) } = files else { return Ok(start) };
+    let ExaminedFiles { store, index: Some(index) } = files else { return Ok(start) };
     let n_entries = index::count_entries(&**index, 0)?;
     let Some((last, frame)) = last_intact_entry(report, store, index, n_entries)? else {
         return Ok(start);
@@ -385,7 +385,7 @@ fn examine_head(report: &mut SegmentReport, pack: &Pack) -> bool {
     report.last =
         LastRecord { timestamp_us: head.last_timestamp_us, checksummed: true, has_more: false };
     if report.index_len != ENTRY_BYTES {
-        report.state = State::StalePack { has_intact_outline: true };
+        report.state = SegmentState::StalePack { has_intact_outline: true };
     }
     pack.len >= head.table_position
 }
@@ -435,9 +435,9 @@ fn examine_checksums(
     })?;
 
     if !damage.is_empty() {
-        report.state = State::Damaged { sparse: SparseIndex::default(), damage };
+        report.state = SegmentState::Damaged { sparse: SparseIndex::default(), damage };
     } else if !pack.has_intact_outline(&table)? {
-        report.state = State::StalePack { has_intact_outline: false };
+        report.state = SegmentState::StalePack { has_intact_outline: false };
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! What a standalone log has lost, and what each command does about that.
 //!
 //! Three kinds of evidence show a loss. The segments themselves show a missing one between two others, which
-//! [`make_plan`](super::recover::make_plan) finds. The [`Bounds`] and the heads of compacted packs show a lost end
+//! [`make_plan`](super::recover::make_plan) finds. The [`LogBounds`] and the heads of compacted packs show a lost end
 //! ([`ExpectedEnd`]), and the bounds a lost start ([`find_lost_start`]). An [`Inventory`] has all three, and
 //! [`Purpose::tolerates`] says which of them a command passes over.
 //!
@@ -18,7 +18,7 @@ use super::recover::RecoveryPlan;
 use super::segment_state::SegmentReport;
 use crate::log::index::ENTRY_BYTES;
 use crate::log::raft::RaftDir;
-use crate::log::segment::bounds::{Bounds, lost_start_damage};
+use crate::log::segment::bounds::{LogBounds, lost_start_damage};
 use crate::log::system::dir::{BOUNDS_FILE, LogDir, SegmentFiles};
 use crate::log::types::{
     CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset, Recovery,
@@ -152,7 +152,7 @@ pub(in crate::log) fn find_lost_start(
     oldest: Offset,
     deleted_to: Offset,
 ) -> Result<Option<Range<Offset>>, LogError> {
-    Ok(Bounds::load(dir)?.and_then(|bounds| lost_start(bounds.first..oldest, deleted_to)))
+    Ok(LogBounds::load(dir)?.and_then(|bounds| lost_start(bounds.first..oldest, deleted_to)))
 }
 
 /// The offsets from a log's expected start to its actual one, if anybody misses them. Nobody misses the records that a
@@ -181,13 +181,13 @@ pub(crate) fn advice_on_deleted_segments(is_named: bool) -> String {
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ExpectedEnd {
     /// Read before the segments are examined, since a writer that comes and goes meanwhile saves a later end.
-    pub(in crate::log) bounds: Option<Bounds>,
+    pub(in crate::log) bounds: Option<LogBounds>,
     pub(in crate::log) purpose: Purpose,
 }
 
 impl ExpectedEnd {
     pub(in crate::log) fn load(dir: &LogDir, purpose: Purpose) -> Result<ExpectedEnd, LogError> {
-        Ok(ExpectedEnd { bounds: Bounds::load(dir)?, purpose })
+        Ok(ExpectedEnd { bounds: LogBounds::load(dir)?, purpose })
     }
 
     /// Adds a lost end to a plan of all segments. A log has to reach the end in its bounds, the newest segment that
@@ -225,8 +225,9 @@ impl ExpectedEnd {
         dir: &LogDir,
         plan: &RecoveryPlan,
     ) -> Result<bool, LogError> {
-        let is_lost = |bounds: Bounds| bounds.progress.is_some() && has_lost_newest(bounds, plan);
-        Ok(self.bounds.is_some_and(is_lost) && Bounds::load(dir)? == self.bounds)
+        let is_lost =
+            |bounds: LogBounds| bounds.progress.is_some() && has_lost_newest(bounds, plan);
+        Ok(self.bounds.is_some_and(is_lost) && LogBounds::load(dir)? == self.bounds)
     }
 
     /// The gap that a checked log needs if it has lost its newest records, and nothing shows where they ended. Only a
@@ -267,7 +268,7 @@ impl ExpectedEnd {
 }
 
 /// Whether a log that wasn't closed lacks the segment which took its appends.
-fn has_lost_newest(bounds: Bounds, plan: &RecoveryPlan) -> bool {
+fn has_lost_newest(bounds: LogBounds, plan: &RecoveryPlan) -> bool {
     let Some(last) = plan.kept.last() else { return !bounds.has_end() };
     // A repair or a pack may have put the segment's offsets into an older one.
     bounds.progress.is_some_and(|progress| {

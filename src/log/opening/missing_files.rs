@@ -10,16 +10,16 @@ use crate::log::types::{Corruption, Offset, Recovery};
 
 /// What a log can't deliver because files are gone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MissingFiles {
+pub(crate) struct FileLoss {
     /// The offsets of those files, in order. Adjacent files share a range.
     pub(crate) offsets: Vec<Range<Offset>>,
     /// Whether opening the log has found damage, and these files account for all of it.
     pub(crate) explains_damage: bool,
 }
 
-impl MissingFiles {
+impl FileLoss {
     /// Looks for the store of each segment that isn't open. Opening the log has found `recovery`.
-    pub(in crate::log) fn of(view: &View, recovery: &Recovery) -> MissingFiles {
+    pub(in crate::log) fn of(view: &View, recovery: &Recovery) -> FileLoss {
         // Loaded before the list, which therefore has the segments of all records below it.
         let end = view.append_offset();
         let segments = view.segments();
@@ -31,7 +31,7 @@ impl MissingFiles {
             own.all(|it| may_be_lost_file(it) && has_no_store(it)) && recovery.damage_untold == 0
         };
 
-        let mut found = MissingFiles::default();
+        let mut found = FileLoss::default();
         let mut gap_start = Some(view.segments_start());
         for segment in segments.iter() {
             found.add(gap_start.unwrap_or(segment.base)..segment.base);

@@ -12,13 +12,13 @@ use std::{io, mem};
 
 use tracing::warn;
 
-use super::segment_state::{Files, SegmentReport, State};
+use super::segment_state::{ExaminedFiles, SegmentReport, SegmentState};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_lengths::FrameLengths;
-use crate::log::index::{ENTRY_BYTES, Entry, EntryWriter};
+use crate::log::index::{ENTRY_BYTES, EntryWriter, IndexEntry};
 use crate::log::reading::view::View;
-use crate::log::segment::bounds::Bounds;
+use crate::log::segment::bounds::LogBounds;
 use crate::log::segment::pack::{Pack, writer};
 use crate::log::segment::{Lookup, corruption};
 use crate::log::system::dir::{LogDir, SegmentFiles};
@@ -143,7 +143,8 @@ fn is_leftover(
     let may_be_pack =
         |last: &SegmentReport| last.damage().is_some() && last.index_len == ENTRY_BYTES;
     // If no record before it has survived, only the bounds show who has started it.
-    let is_in_bounds = || matches!(Bounds::load(dir), Ok(Some(it)) if it.ends_in(segment.base()));
+    let is_in_bounds =
+        || matches!(LogBounds::load(dir), Ok(Some(it)) if it.ends_in(segment.base()));
     let may_be_ours =
         || last.is_some_and(|last| last.last.checksummed || may_be_pack(last)) || is_in_bounds();
     segment.base() != expected && (segment.base() < expected || !may_be_ours())
@@ -173,13 +174,13 @@ fn missing(dir: &LogDir, before: &SegmentReport, offsets: Range<Offset>) -> Corr
 
 fn note_state(recovery: &mut Recovery, segment: &SegmentReport) {
     match &segment.state {
-        State::Clean | State::Live => {}
-        State::StalePack { .. } => recovery.rebuilt_indexes.push(segment.base()),
-        State::Unclean { torn_tail, .. } => {
+        SegmentState::Clean | SegmentState::Live => {}
+        SegmentState::StalePack { .. } => recovery.rebuilt_indexes.push(segment.base()),
+        SegmentState::Unclean { torn_tail, .. } => {
             recovery.rebuilt_indexes.push(segment.base());
             recovery.torn_tails.extend(torn_tail.clone());
         }
-        State::Damaged { damage, .. } => {
+        SegmentState::Damaged { damage, .. } => {
             recovery.damage.extend(damage.ranges().iter().map(|range| range.first.clone()));
             recovery.damage_untold += damage.unlisted.n_ranges;
         }
@@ -209,13 +210,15 @@ pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(),
     let damage = &plan.recovery.damage;
     let is_damaged = |base| damage.iter().any(|corruption| corruption.segment == base);
     for segment in plan.kept.iter_mut().filter(|segment| !is_damaged(segment.base())) {
-        match mem::replace(&mut segment.state, State::Clean) {
-            State::Unclean { stale, doubtful, .. } => {
-                let files = Files::open_unshared(dir, segment.files)?;
+        match mem::replace(&mut segment.state, SegmentState::Clean) {
+            SegmentState::Unclean { stale, doubtful, .. } => {
+                let files = ExaminedFiles::open_unshared(dir, segment.files)?;
                 write_again(dir, segment, &*files.store, doubtful.0..segment.extent.end)?;
                 close_cleanly(dir, segment, files, &stale)?;
             }
-            State::StalePack { has_intact_outline } => mend_pack(dir, segment, has_intact_outline)?,
+            SegmentState::StalePack { has_intact_outline } => {
+                mend_pack(dir, segment, has_intact_outline)?
+            }
             other => segment.state = other,
         }
     }
@@ -259,12 +262,12 @@ fn mend_pack(
 fn close_cleanly(
     dir: &LogDir,
     segment: &mut SegmentReport,
-    files: Files,
+    files: ExaminedFiles,
     stale: &FrameLengths,
 ) -> Result<(), LogError> {
     let store_path = dir.store_path(segment.base());
     let index_path = dir.index_path(segment.base());
-    let Files { store, index } = files;
+    let ExaminedFiles { store, index } = files;
     let failed = |error| LogError::io("truncate the torn tail of", &store_path, error);
 
     // A killed tail truncation may have shortened the store without a sync. A second truncation before the first is
@@ -327,7 +330,7 @@ fn write_entries(
             let mut cursor = FrameCursor::new(Arc::clone(store), base, start);
             while cursor.expected() < segment.next() {
                 let relative = RelativeOffset(cursor.expected().since(base) as u32);
-                let entry = Entry { relative, position: Position(cursor.position()) };
+                let entry = IndexEntry { relative, position: Position(cursor.position()) };
                 match cursor.next(segment.extent.end) {
                     Ok(_) => writer.put(entry)?,
                     Err(FrameError::Io(error)) => return Err(error),

@@ -6,13 +6,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::damage::{Damage, DamagedRange};
-use super::segment_state::{Files, LastRecord, SegmentReport, State};
+use super::segment_state::{ExaminedFiles, LastRecord, SegmentReport, SegmentState};
 use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::run::RunRequest;
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_lengths::FrameLengths;
-use crate::log::index::{Entry, Index, SparseIndex};
+use crate::log::index::{Index, IndexEntry, SparseIndex};
 use crate::log::segment::{SegmentExtent, corruption};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{StorageFile, read_full};
@@ -86,7 +86,7 @@ impl IntactRecords {
     fn note(&mut self, record: &RecordRef<'_>) {
         let RecordRef { offset, position, .. } = *record;
         if let Some(relative) = offset.relative_to(record.segment) {
-            self.sparse.note(Entry { relative, position });
+            self.sparse.note(IndexEntry { relative, position });
         }
         let last = LastRecord::of(record);
         if last.has_more && !self.last.has_more {
@@ -111,7 +111,7 @@ impl IntactRecords {
             if self.sparse.wants(position)
                 && let Some(relative) = offset.relative_to(base)
             {
-                self.sparse.keep(Entry { relative, position });
+                self.sparse.keep(IndexEntry { relative, position });
             }
         }
         self.lengths.note_all(positions, next.position);
@@ -124,7 +124,7 @@ impl RecoveryScan {
     pub(in crate::log) fn new(
         dir: &LogDir,
         report: &SegmentReport,
-        files: &Files,
+        files: &ExaminedFiles,
         start: RecordPosition,
     ) -> io::Result<RecoveryScan> {
         let base = report.base();
@@ -136,7 +136,7 @@ impl RecoveryScan {
             if is_newest { FrameLengths::new(start) } else { FrameLengths::unknown(start) };
         let mut sparse = SparseIndex::default();
         if start.position.0 > 0 {
-            sparse.keep(Entry { relative: RelativeOffset(0), position: Position(0) });
+            sparse.keep(IndexEntry { relative: RelativeOffset(0), position: Position(0) });
         }
 
         Ok(RecoveryScan {
@@ -321,7 +321,7 @@ impl RecoveryScan {
         if resynced && !self.damage.is_full() {
             let here = self.here();
             if let Some(relative) = here.offset.relative_to(self.base) {
-                self.intact.sparse.keep(Entry { relative, position: here.position });
+                self.intact.sparse.keep(IndexEntry { relative, position: here.position });
             }
         }
         Ok(resynced)
@@ -347,7 +347,8 @@ impl RecoveryScan {
         if !self.damage.is_empty() {
             let n_records = self.end_of_all().offset.since(self.base);
             report.extent = SegmentExtent { n_records, end: self.end };
-            report.state = State::Damaged { sparse: self.intact.sparse, damage: self.damage };
+            report.state =
+                SegmentState::Damaged { sparse: self.intact.sparse, damage: self.damage };
             return Ok(());
         }
 
@@ -360,7 +361,7 @@ impl RecoveryScan {
             bytes: self.end - position.0,
         });
         let doubtful = self.doubtful().min(position);
-        report.state = State::Unclean {
+        report.state = SegmentState::Unclean {
             sparse: self.intact.sparse,
             stale: self.intact.lengths,
             doubtful,

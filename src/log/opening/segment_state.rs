@@ -18,34 +18,34 @@ use crate::log::types::{LogError, Offset, Position, TornTail};
 
 /// The open files of a segment that is examined or repaired.
 #[derive(Debug)]
-pub(in crate::log) struct Files {
+pub(in crate::log) struct ExaminedFiles {
     pub(in crate::log) store: Arc<dyn StorageFile>,
     pub(in crate::log) index: Option<Arc<dyn StorageFile>>,
 }
 
-impl Files {
+impl ExaminedFiles {
     /// Opens the files that exist. The store has to be one of them.
     pub(in crate::log) fn open(
         dir: &LogDir,
         files: SegmentFiles,
         access: Access,
-    ) -> Result<Files, LogError> {
+    ) -> Result<ExaminedFiles, LogError> {
         // A pack replaces the store first. In this order, a plain store never meets the pack's index, beside which a
         // reader would take it for empty.
         let index = || dir.open_file(&dir.index_path(files.base), access);
         let index = files.has_index.then(index).transpose()?;
-        Ok(Files { store: dir.open_file(&dir.store_path(files.base), access)?, index })
+        Ok(ExaminedFiles { store: dir.open_file(&dir.store_path(files.base), access)?, index })
     }
 
     /// Opens the files in order to change them; see [`LogDir::open_unshared`].
     pub(in crate::log) fn open_unshared(
         dir: &LogDir,
         files: SegmentFiles,
-    ) -> Result<Files, LogError> {
+    ) -> Result<ExaminedFiles, LogError> {
         // Another log may be appending to linked files. The index is copied first, so that it isn't ahead of the store.
         let index =
             files.has_index.then(|| dir.open_unshared(&dir.index_path(files.base))).transpose()?;
-        Ok(Files { store: dir.open_unshared(&dir.store_path(files.base))?, index })
+        Ok(ExaminedFiles { store: dir.open_unshared(&dir.store_path(files.base))?, index })
     }
 }
 
@@ -59,7 +59,7 @@ pub(in crate::log) struct SegmentReport {
     pub(in crate::log) index_len: u64,
     pub(in crate::log) extent: SegmentExtent,
     pub(in crate::log) last: LastRecord,
-    pub(in crate::log) state: State,
+    pub(in crate::log) state: SegmentState,
     /// The head, if the store is a pack.
     pub(in crate::log) pack: Option<Arc<PackHead>>,
     /// The offsets in a pack's lost blocks, if all blocks were read.
@@ -81,7 +81,8 @@ impl CleanSegment {
     /// `None` if the segment isn't clean, or if the file system doesn't identify files.
     pub(in crate::log) fn of(report: &SegmentReport) -> Option<CleanSegment> {
         let &SegmentReport { files, store_id, store_len, index_len, extent, last, .. } = report;
-        let is_clean = matches!(report.state, State::Clean) && files.has_store && files.has_index;
+        let is_clean =
+            matches!(report.state, SegmentState::Clean) && files.has_store && files.has_index;
         // A pack may be replaced by one with the same length and a reused inode, so its head is read again.
         let store_id = store_id.filter(|_| is_clean && report.pack.is_none())?;
         Some(CleanSegment { base: files.base, store_id, store_len, index_len, extent, last })
@@ -100,7 +101,7 @@ impl CleanSegment {
         let store = dir.fs.identify(&dir.store_path(base)).ok()?;
         let (_, current_index_len) = dir.fs.identify(&dir.index_path(base)).ok()?;
         let is_unchanged = store == (Some(store_id), store_len) && current_index_len == index_len;
-        let state = State::Clean;
+        let state = SegmentState::Clean;
         let store_id = Some(store_id);
         is_unchanged.then_some(SegmentReport {
             files,
@@ -146,7 +147,7 @@ impl LastRecord {
 
 /// The state of a segment.
 #[derive(Debug)]
-pub(in crate::log) enum State {
+pub(in crate::log) enum SegmentState {
     /// The segment was closed cleanly, judging by the ends of its files.
     Clean,
     /// Another process is writing it.
@@ -190,7 +191,7 @@ impl SegmentReport {
 
     /// How many records were durable, according to the index. If the segment was closed, that is all of them. Otherwise
     /// it's those with an entry, if entries were written only after a sync.
-    pub(in crate::log) fn n_claimed(&self, files: &Files) -> io::Result<u64> {
+    pub(in crate::log) fn n_claimed(&self, files: &ExaminedFiles) -> io::Result<u64> {
         match &files.index {
             Some(index) if index::says_synced(self.index_len) => {
                 self.n_synced(&files.store, &**index)
@@ -241,21 +242,27 @@ impl SegmentReport {
     /// The damaged ranges of the segment, if there are any.
     pub(in crate::log) fn damage(&self) -> Option<&Damage> {
         match &self.state {
-            State::Damaged { damage, .. } => Some(damage),
-            State::Clean | State::Live | State::Unclean { .. } | State::StalePack { .. } => None,
+            SegmentState::Damaged { damage, .. } => Some(damage),
+            SegmentState::Clean
+            | SegmentState::Live
+            | SegmentState::Unclean { .. }
+            | SegmentState::StalePack { .. } => None,
         }
     }
 
     /// Limits the damage that is kept in full; see [`Damage::limit`].
     pub(in crate::log) fn limit_damage(&mut self, n_listed: &mut usize) {
-        if let State::Damaged { damage, .. } = &mut self.state {
+        if let SegmentState::Damaged { damage, .. } = &mut self.state {
             damage.limit(n_listed);
         }
     }
 
     /// Whether all that is wrong lies in the index.
     pub(in crate::log) const fn needs_only_index(&self) -> bool {
-        matches!(self.state, State::Unclean { torn_tail: None, .. } | State::StalePack { .. })
+        matches!(
+            self.state,
+            SegmentState::Unclean { torn_tail: None, .. } | SegmentState::StalePack { .. }
+        )
     }
 
     /// The log once reached this offset, as far as a pack can tell.
@@ -271,16 +278,18 @@ impl SegmentReport {
     }
 
     pub(in crate::log) fn is_empty(&self) -> bool {
-        self.extent.n_records == 0 && !matches!(self.state, State::Damaged { .. })
+        self.extent.n_records == 0 && !matches!(self.state, SegmentState::Damaged { .. })
     }
 
     /// The segment for readers; `None` without a store. `intact` is the lookup method if the index is reliable.
     pub(in crate::log) fn into_segment(self, dir: &Arc<LogDir>, intact: Lookup) -> Option<Segment> {
         let base = self.base();
         let lookup = match self.state {
-            State::Clean => intact,
-            State::Live | State::StalePack { .. } => Lookup::Read,
-            State::Unclean { sparse, .. } | State::Damaged { sparse, .. } => Lookup::Sparse(sparse),
+            SegmentState::Clean => intact,
+            SegmentState::Live | SegmentState::StalePack { .. } => Lookup::Read,
+            SegmentState::Unclean { sparse, .. } | SegmentState::Damaged { sparse, .. } => {
+                Lookup::Sparse(sparse)
+            }
         };
         let mut segment = Segment::sealed(base, Arc::clone(dir), lookup, self.extent);
         segment.pack = self.pack;

@@ -23,16 +23,16 @@ use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 /// What is wrong with a log.
 #[derive(Debug, Default)]
-pub(in crate::log) struct Survey {
+pub(in crate::log) struct LogSurvey {
     pub(in crate::log) withheld: Vec<Range<Offset>>,
-    pub(in crate::log) candidates: Vec<Candidate>,
+    pub(in crate::log) candidates: Vec<ShortSegment>,
     /// The first damage in each kept segment that has any.
     pub(in crate::log) damage: Vec<Corruption>,
 }
 
 /// A segment that ends too early.
 #[derive(Clone, Debug)]
-pub(in crate::log) struct Candidate {
+pub(in crate::log) struct ShortSegment {
     pub(in crate::log) segment: Arc<Segment>,
     /// The offset of its last intact record, and the tag of that record.
     pub(in crate::log) last: (Offset, u64),
@@ -40,7 +40,7 @@ pub(in crate::log) struct Candidate {
     pub(in crate::log) damage: Option<Corruption>,
 }
 
-impl Survey {
+impl LogSurvey {
     /// Examines the `segments` of a log that has the records from `start` on. The last one has to be intact. Returns
     /// the plan for those that are kept. Changes no file.
     pub(in crate::log) fn examine(
@@ -129,7 +129,7 @@ fn first_damage(report: &SegmentReport) -> Option<Corruption> {
 }
 
 /// `None` if the segment has no intact record.
-fn candidate(dir: &LogDir, report: SegmentReport) -> Option<Candidate> {
+fn candidate(dir: &LogDir, report: SegmentReport) -> Option<ShortSegment> {
     let end = damaged_tail(&report).map_or(report.next(), |tail| tail.offsets.start);
     let damage = first_damage(&report);
     let segment = Arc::new(report.into_segment(&Arc::new(dir.clone()), Lookup::Read)?);
@@ -140,7 +140,7 @@ fn candidate(dir: &LogDir, report: SegmentReport) -> Option<Candidate> {
     loop {
         let from = Offset(end.0.saturating_sub(n_offsets)).max(segment.base);
         if let Some(last) = last_intact(&view, from) {
-            return Some(Candidate { segment, last, damage });
+            return Some(ShortSegment { segment, last, damage });
         } else if from == segment.base {
             return None;
         }

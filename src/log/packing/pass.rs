@@ -34,7 +34,7 @@ use crate::log::reading::view::View;
 use crate::log::segment::pack::Pack;
 use crate::log::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
-use crate::log::transactions::{Fate, Outcomes};
+use crate::log::transactions::{Outcomes, RecordOutcome};
 use crate::log::types::{LogError, Offset};
 
 /// The pass reports its progress, and can be stopped, each time that it has read this many bytes.
@@ -62,7 +62,7 @@ pub(in crate::log) struct PackPass<'a> {
 
 /// Whether the blocks of a new pack are written to its file.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Output {
+enum PackOutput {
     Write,
     /// The blocks are only counted, to see whether the pack would fit on the disk.
     DryRun,
@@ -275,8 +275,8 @@ impl<'a> PackPass<'a> {
                     break;
                 }
                 let fate = outcomes.fate(record.transaction());
-                let key = record.key.filter(|_| fate == Fate::Committed);
-                if fate == Fate::Undecided {
+                let key = record.key.filter(|_| fate == RecordOutcome::Committed);
+                if fate == RecordOutcome::Undecided {
                     limit = record.offset;
                 } else if key.is_some_and(|key| !keys.insert(key, record.offset)) {
                     limit = record.offset;
@@ -309,9 +309,9 @@ impl<'a> PackPass<'a> {
         let head = PackHead { is_compressed, ..self.head_of(&segments, filter) };
         if group.max_packed_bytes() > self.free_bytes() {
             self.progress.total_bytes += segments.iter().map(|it| it.frame_bytes()).sum::<u64>();
-            self.fill_pack(group, head, filter, Output::DryRun)?;
+            self.fill_pack(group, head, filter, PackOutput::DryRun)?;
         }
-        let (mut new, n_removed) = self.fill_pack(group, head, filter, Output::Write)?;
+        let (mut new, n_removed) = self.fill_pack(group, head, filter, PackOutput::Write)?;
         let pack = new.finish()?;
         replacement::check_count(&segments, &new, n_removed)?;
         // Syncing and verifying may have taken long, so the caller gets a last chance to stop.
@@ -334,7 +334,7 @@ impl<'a> PackPass<'a> {
         group: &MergeGroup,
         head: PackHead,
         filter: Option<&Filter>,
-        output: Output,
+        output: PackOutput,
     ) -> Result<(NewPack, u64), Interruption> {
         let mut new = NewPack::create(self.dir, head, self.options.layout)?;
         new.writer.flushes_itself = false;
@@ -374,7 +374,7 @@ impl<'a> PackPass<'a> {
         segment: &Segment,
         filter: Option<&Filter>,
         new: &mut NewPack,
-        output: Output,
+        output: PackOutput,
     ) -> Result<u64, Interruption> {
         let mut n_removed = 0;
         let unless_removed = |error| self.view.unless_removed(segment.base, error);
@@ -424,22 +424,22 @@ impl<'a> PackPass<'a> {
         Ok(n_removed)
     }
 
-    fn flush(&mut self, new: &mut NewPack, output: Output) -> Result<(), Interruption> {
+    fn flush(&mut self, new: &mut NewPack, output: PackOutput) -> Result<(), Interruption> {
         self.reserve(new.head().table_position, output)?;
         match output {
-            Output::Write => new.writer.flush().map_err(|error| new.write_failed(error))?,
-            Output::DryRun => new.writer.discard_unwritten(),
+            PackOutput::Write => new.writer.flush().map_err(|error| new.write_failed(error))?,
+            PackOutput::DryRun => new.writer.discard_unwritten(),
         }
         Ok(())
     }
 
     /// Fails unless the free space lets the temporary file grow to `file_bytes`. Outside of a dry run, this also
     /// reports the new size to the caller of the pass.
-    fn reserve(&mut self, file_bytes: u64, output: Output) -> Result<(), Interruption> {
+    fn reserve(&mut self, file_bytes: u64, output: PackOutput) -> Result<(), Interruption> {
         if file_bytes - self.temporary_bytes > self.free_bytes() {
             return Err(self.lack_of_space());
         }
-        if output == Output::Write {
+        if output == PackOutput::Write {
             self.set_temporary_bytes(file_bytes);
         }
         Ok(())
@@ -493,7 +493,7 @@ impl Filter {
     /// Whether the record is aborted, has a successor in the map, or is a delete marker that is due to be purged.
     /// Purging a marker raises `purged_to` in the new pack's `head`.
     fn removes(&self, record: &RecordRef<'_>, head: &mut PackHead) -> bool {
-        if self.outcomes.fate(record.transaction()) == Fate::Aborted {
+        if self.outcomes.fate(record.transaction()) == RecordOutcome::Aborted {
             // The last record before the limit stays, because a backup compares it with its own.
             return record.offset.next() < self.limits.limit;
         }

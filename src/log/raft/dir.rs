@@ -4,7 +4,7 @@ use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::types::{Identity, Vote};
+use super::types::{NodeIdentity, Vote};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MessageReader};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
@@ -200,9 +200,9 @@ fn is_absent(error: &io::Error) -> bool {
 }
 
 /// The file `id`: node ID, cluster ID and incarnation. Its presence makes the log a cluster node's.
-impl Identity {
+impl NodeIdentity {
     /// Reads the identity of the node that the log belongs to.
-    pub(in crate::log) fn load(dir: &RaftDir) -> Result<Identity, LogError> {
+    pub(in crate::log) fn load(dir: &RaftDir) -> Result<NodeIdentity, LogError> {
         load(dir).map(|(identity, _)| identity)
     }
 
@@ -233,11 +233,11 @@ impl RaftDir {
     }
 }
 
-fn load(dir: &RaftDir) -> Result<(Identity, bool), LogError> {
+fn load(dir: &RaftDir) -> Result<(NodeIdentity, bool), LogError> {
     dir.load(FileKind::Id, |message| {
         let node = message.number(3)?;
         let cluster = message.number(4)?;
-        Ok((Identity { node, cluster, n_starts: message.number(5)? }, message.flag(6)?))
+        Ok((NodeIdentity { node, cluster, n_starts: message.number(5)? }, message.flag(6)?))
     })
 }
 

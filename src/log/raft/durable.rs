@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use super::dir::RaftDir;
-use super::types::Identity;
+use super::types::NodeIdentity;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::DecodeError;
 use crate::log::system::fs::{self, Access, StorageFile};
@@ -33,7 +33,10 @@ pub(in crate::log) struct Watermark {
 impl Watermark {
     /// Reads the watermark of this node's last incarnation, or of a later one if `id` is an old copy. Without
     /// `durable`, it's the weaker copy in `committed`. The default claims nothing.
-    pub(in crate::log) fn load(dir: &RaftDir, identity: Identity) -> Result<Watermark, LogError> {
+    pub(in crate::log) fn load(
+        dir: &RaftDir,
+        identity: NodeIdentity,
+    ) -> Result<Watermark, LogError> {
         for (kind, n_items_before) in [(KIND, 0), (FileKind::Committed, 1)] {
             let Some(file) = dir.open(kind, Access::Read)? else { continue };
             let bytes = dir.read_item(kind, &*file)?;
@@ -106,7 +109,7 @@ impl DurableFile {
     /// Atomically writes the file for the incarnation that `id` has just counted, with the claims of `watermark`.
     pub(in crate::log) fn create(
         dir: &RaftDir,
-        Identity { node, n_starts, .. }: Identity,
+        NodeIdentity { node, n_starts, .. }: NodeIdentity,
         watermark: Watermark,
     ) -> Result<DurableFile, LogError> {
         let watermark = Watermark { node, n_starts, ..watermark };

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use super::{CommittedEnd, CommittedFile, Identity, RaftDir, Vote, Watermark};
+use super::{CommittedEnd, CommittedFile, NodeIdentity, RaftDir, Vote, Watermark};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::MessageWriter;
 use crate::log::system::dir::LogDir;
@@ -38,7 +38,7 @@ fn is_damaged<T>(result: Result<T, LogError>) -> bool {
     matches!(result, Err(LogError::MemberDamaged { .. }))
 }
 
-const IDENTITY: Identity = Identity { node: u64::MAX, cluster: 0, n_starts: 3 };
+const IDENTITY: NodeIdentity = NodeIdentity { node: u64::MAX, cluster: 0, n_starts: 3 };
 
 const VOTES: [Option<Vote>; 4] = [
     None,
@@ -53,7 +53,7 @@ fn a_log_belongs_to_a_cluster_once_it_has_an_identity() {
     assert!(!dir.is_member().expect("looked"), "an empty folder is nobody's");
     IDENTITY.save(&dir).expect("saved");
     assert!(dir.is_member().expect("looked"));
-    assert_eq!(Identity::load(&dir).expect("loaded"), IDENTITY);
+    assert_eq!(NodeIdentity::load(&dir).expect("loaded"), IDENTITY);
     dir.create().expect("it exists");
 
     fs::remove_dir_all(temporary.path().join("raft")).expect("removed");
@@ -92,7 +92,7 @@ fn each_flipped_bit_and_each_missing_byte_is_found() {
         for bytes in flipped(&intact).chain(shorter).chain([longer]) {
             fs::write(&path, &bytes).expect("written");
             let found = match kind {
-                FileKind::Id => is_damaged(Identity::load(&dir)),
+                FileKind::Id => is_damaged(NodeIdentity::load(&dir)),
                 _ => is_damaged(Vote::load(&dir)),
             };
             assert!(found, "{kind:?}: {bytes:?}");
@@ -120,7 +120,7 @@ fn what_a_newer_version_has_written_is_no_damage() {
     for field in [7, 15] {
         let item = item::encode(FileKind::Id, with_field(field)).expect("encoded");
         dir.replace(FileKind::Id, &item).expect("written");
-        assert_eq!(Identity::load(&dir).expect_err("unknown").code(), "newer_format");
+        assert_eq!(NodeIdentity::load(&dir).expect_err("unknown").code(), "newer_format");
     }
     let vote_with_field =
         |message: &mut MessageWriter| message.message(3, |vote| vote.number(4, 1));

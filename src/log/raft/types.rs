@@ -36,7 +36,7 @@ pub struct Boundary {
 /// A node's identity. Peers fence a node that returns with a lower incarnation than they have seen: its disk is an old
 /// copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Identity {
+pub struct NodeIdentity {
     /// The node ID, generated at random when the node was created.
     pub node: u64,
     /// The cluster ID.

@@ -3,7 +3,7 @@
 
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
-use crate::log::format::stored_batch::{Place, StoredFrame};
+use crate::log::format::stored_batch::{RecordBoundary, StoredFrame};
 use crate::log::format::{checksum, frame};
 use crate::log::segment::Segment;
 use crate::log::segment::segment_list::SegmentList;
@@ -34,7 +34,7 @@ impl Fingerprint {
     /// The fingerprint of the first record in an uncompressed batch. A log has either all of a batch or none of it.
     pub(super) fn of_uncompressed(stored: &StoredFrame<'_>) -> Option<Fingerprint> {
         let mut records =
-            UncompressedRecords::new(&stored.batch, stored.compressed, Place::default());
+            UncompressedRecords::new(&stored.batch, stored.compressed, RecordBoundary::default());
         let mut bytes = Vec::new();
         records.expand_next(&mut bytes).ok()?;
         Some(Fingerprint::of(&frame::decode_with(&bytes, true).ok()?))

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use super::view::View;
 use crate::log::format::record::{Record, RecordRef, TYPE_LOST};
-use crate::log::transactions::{Fate, OUTCOMES_FILE, Outcomes};
+use crate::log::transactions::{OUTCOMES_FILE, Outcomes, RecordOutcome};
 use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 /// What a reader does with a record of a transaction.
@@ -60,10 +60,10 @@ impl View {
             return Err(self.out_of_range(offset));
         }
         Ok(match outcomes.fate(number) {
-            Fate::Committed => ReadAction::Show,
-            Fate::Aborted => ReadAction::Skip,
-            Fate::Undecided if self.visibility().damage().is_some() => ReadAction::Unknown,
-            Fate::Undecided => ReadAction::Wait,
+            RecordOutcome::Committed => ReadAction::Show,
+            RecordOutcome::Aborted => ReadAction::Skip,
+            RecordOutcome::Undecided if self.visibility().damage().is_some() => ReadAction::Unknown,
+            RecordOutcome::Undecided => ReadAction::Wait,
         })
     }
 

@@ -6,7 +6,7 @@ use super::scan::Scan;
 use super::view::View;
 use crate::log::format::record::RecordRef;
 use crate::log::segment::Segment;
-use crate::log::transactions::Fate;
+use crate::log::transactions::RecordOutcome;
 use crate::log::types::{LogError, Offset};
 
 /// The first offset whose timestamp is `timestamp_us` or later, by binary search, since timestamps never decrease. A
@@ -65,7 +65,7 @@ impl Scan {
         let from = offset_at_time(&self.view, timestamp_us)?.max(self.position());
         let mut scan = Scan::new(&self.view, from)?;
         while let Some(record) = scan.next_record().transpose()? {
-            if outcomes.fate(record.transaction()) != Fate::Aborted
+            if outcomes.fate(record.transaction()) != RecordOutcome::Aborted
                 && let Some(found) = find(&record)
             {
                 return Ok(Some(found));

@@ -100,7 +100,7 @@ pub(in crate::log) trait LogStart: Debug + Send + Sync {
 #[derive(Debug)]
 pub(in crate::log) struct View {
     dir: PathBuf,
-    shared: Arc<Shared>,
+    shared: Arc<SharedView>,
     append_offset: AtomicU64,
     /// No record below this offset is visible, even if it exists. Only set in the log of a cluster node or a
     /// backup, and for a `LogReader` of a log with evicted records.
@@ -118,7 +118,7 @@ pub(in crate::log) struct View {
 
 /// The state that both views of a node's log share.
 #[derive(Debug)]
-struct Shared {
+struct SharedView {
     segments: ArcSwap<SegmentList>,
     segments_start: AtomicU64,
     /// Counts tail truncations. What a reader found before the last one may be gone.
@@ -137,7 +137,7 @@ impl View {
         segments_start: Offset,
         append_offset: Offset,
     ) -> Self {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedView {
             segments: ArcSwap::from_pointee(segments.into()),
             segments_start: AtomicU64::new(segments_start.0),
             n_truncations: AtomicU64::new(0),
@@ -148,7 +148,7 @@ impl View {
         View::of(dir, shared, append_offset)
     }
 
-    fn of(dir: &Path, shared: Arc<Shared>, append_offset: Offset) -> Self {
+    fn of(dir: &Path, shared: Arc<SharedView>, append_offset: Offset) -> Self {
         View {
             dir: dir.to_path_buf(),
             shared,

@@ -13,7 +13,7 @@ use arc_swap::ArcSwap;
 
 use super::outcome_sources::OutcomeSources;
 use crate::locks::Mutex;
-use crate::log::transactions::{Fate, Outcomes};
+use crate::log::transactions::{Outcomes, RecordOutcome};
 use crate::log::types::Offset;
 
 /// The state that isolation needs. Readers never lock it, unless they meet an undecided record.
@@ -190,7 +190,7 @@ impl Visibility {
     /// Whether readers have to wait at records with this number. After damage they get an error instead.
     fn waits_for(&self, number: u64) -> bool {
         !self.is_damaged.load(Ordering::Acquire)
-            && matches!(self.outcomes.load().fate(number), Fate::Undecided)
+            && matches!(self.outcomes.load().fate(number), RecordOutcome::Undecided)
     }
 
     fn publish(&self, inputs: &mut Inputs) {

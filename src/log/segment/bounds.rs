@@ -1,5 +1,5 @@
 //! The offsets that a standalone log should have. Its segments alone can't show that the first or the last of them is
-//! missing. Only [`Bounds`] writes that file.
+//! missing. Only [`LogBounds`] writes that file.
 //!
 //! Invariants
 //! - The file never claims a record or a segment that was removed on purpose, or that wasn't durable. So it has an end
@@ -23,7 +23,7 @@ const KIND: FileKind = FileKind::Bounds;
 const MAX_FILE_BYTES: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::log) struct Bounds {
+pub(in crate::log) struct LogBounds {
     pub(in crate::log) first: Offset,
     /// 0 while the log is open, and after a crash.
     pub(in crate::log) end: Offset,
@@ -50,21 +50,21 @@ pub(in crate::log) struct OpenBounds {
     /// Whether closing the log creates the file in any case.
     pub(in crate::log) saves_end: bool,
     /// The last bounds that this writer has saved.
-    pub(in crate::log) saved: Option<Bounds>,
+    pub(in crate::log) saved: Option<LogBounds>,
     /// The next offset at which the progress is saved.
     pub(in crate::log) due_at: Offset,
     /// The identity of the directory that was opened, if the file system provides one.
     pub(in crate::log) dir_id: Option<FileId>,
 }
 
-impl Bounds {
-    pub(in crate::log) const fn new(first: Offset, end: Offset) -> Bounds {
-        Bounds { first, end, progress: None }
+impl LogBounds {
+    pub(in crate::log) const fn new(first: Offset, end: Offset) -> LogBounds {
+        LogBounds { first, end, progress: None }
     }
 
     /// Bounds that claim only a start.
-    pub(in crate::log) const fn without_end(first: Offset) -> Bounds {
-        Bounds::new(first, Offset(0))
+    pub(in crate::log) const fn without_end(first: Offset) -> LogBounds {
+        LogBounds::new(first, Offset(0))
     }
 
     pub(in crate::log) const fn has_end(&self) -> bool {
@@ -100,7 +100,7 @@ impl Bounds {
     }
 
     /// `None` if there is no valid file. A bad sector in it must not keep an intact log from opening.
-    pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<Bounds>, LogError> {
+    pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<LogBounds>, LogError> {
         let path = dir.bounds_path();
         let file = match dir.open_file(&path, Access::Read) {
             Err(error) if error.is_not_found() => return Ok(None),
@@ -120,14 +120,14 @@ impl Bounds {
             let newest_base = message.number(5)?.checked_sub(1).map(Offset);
             let given_to = Offset(message.number(6)?);
             let progress = newest_base.map(|newest_base| WriterProgress { newest_base, given_to });
-            Ok(Bounds { first, end, progress })
+            Ok(LogBounds { first, end, progress })
         });
         Ok(decoded.ok())
     }
 
     /// Whether the directory has a readable file with an end.
     pub(in crate::log) fn is_end_saved(dir: &LogDir) -> bool {
-        matches!(Bounds::load(dir), Ok(Some(bounds)) if bounds.has_end())
+        matches!(LogBounds::load(dir), Ok(Some(bounds)) if bounds.has_end())
     }
 
     /// Saves the bounds without a sync, and returns the file.

@@ -11,7 +11,7 @@ use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::frames::frame_cursor::FrameCursor;
 use crate::log::frames::frame_error::FrameError;
-use crate::log::segment::pack::cursor::{Found, PackCursor};
+use crate::log::segment::pack::cursor::{FoundInPack, PackCursor};
 use crate::log::segment::pack::{DamagedBlocks, Pack, Span};
 use crate::log::system::dir::LogDir;
 use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
@@ -58,17 +58,17 @@ impl Segment {
     ) -> Result<T, LogError> {
         let (mut cursor, mut frames) = self.pack_cursor(pack);
         let mut found = cursor.seek(&mut frames, offset).map_err(|error| self.io(error))?;
-        if let Found::Lost { .. } = found {
+        if let FoundInPack::Lost { .. } = found {
             found = cursor.tombstones(&mut frames, offset);
         }
         match found {
-            Found::Run { end, .. } => match frames.next(end) {
+            FoundInPack::Run { end, .. } => match frames.next(end) {
                 Ok(record) => Ok(then(&record)),
                 Err(error) => Err(self.explain(error, offset, Position(0))),
             },
-            Found::Removed { .. } => Err(LogError::Compacted { offset }),
-            Found::Lost { .. } => Err(LogError::Lost { offset }),
-            Found::Damaged(damaged) => Err(self.explain_blocks(pack, damaged, offset)),
+            FoundInPack::Removed { .. } => Err(LogError::Compacted { offset }),
+            FoundInPack::Lost { .. } => Err(LogError::Lost { offset }),
+            FoundInPack::Damaged(damaged) => Err(self.explain_blocks(pack, damaged, offset)),
         }
     }
 

@@ -92,7 +92,7 @@ pub(in crate::log) type SegmentIdentity = [Option<(Option<FileId>, u64)>; 2];
 
 /// The content of a log's directory.
 #[derive(Debug, Default)]
-pub(in crate::log) struct Listing {
+pub(in crate::log) struct DirListing {
     /// The segments, sorted by base offset.
     pub(in crate::log) segments: Vec<SegmentFiles>,
     /// New files that may not be complete: a process is writing them, or was killed meanwhile.
@@ -411,9 +411,9 @@ impl LogDir {
         Ok(self.list()?.segments.into_iter().all(|files| names(files) != names(listed)))
     }
 
-    pub(in crate::log) fn list(&self) -> Result<Listing, LogError> {
+    pub(in crate::log) fn list(&self) -> Result<DirListing, LogError> {
         let entries = self.fs.list(&self.path).map_err(|error| self.failed("list", error))?;
-        let mut listing = Listing::default();
+        let mut listing = DirListing::default();
         let mut segments = BTreeMap::new();
         for entry in entries {
             match parse_name(&entry.name) {

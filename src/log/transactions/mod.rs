@@ -22,7 +22,7 @@ mod outcomes;
 pub(crate) use file::OUTCOMES_FILE;
 pub(super) use file::{read_numbers, write_numbers};
 pub(crate) use numbers::{NumberEdit, Numbers, TransactionOutcome};
-pub(crate) use outcomes::{AbortedRange, Fate, Outcomes};
+pub(crate) use outcomes::{AbortedRange, Outcomes, RecordOutcome};
 
 #[cfg(test)]
 mod tests;

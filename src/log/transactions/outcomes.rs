@@ -11,7 +11,7 @@ const MAX_RANGES: usize = 2_000_000;
 
 /// What becomes of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum RecordOutcome {
     Committed,
     Aborted,
     Undecided,
@@ -45,15 +45,15 @@ pub(crate) struct Outcomes {
 
 impl Outcomes {
     /// The fate of a record with this number. A record outside of transactions has the number 0.
-    pub(crate) fn fate(&self, number: u64) -> Fate {
+    pub(crate) fn fate(&self, number: u64) -> RecordOutcome {
         if number == 0 {
-            Fate::Committed
+            RecordOutcome::Committed
         } else if number >= self.numbers.next() || self.numbers.joined_at(number).is_some() {
-            Fate::Undecided
+            RecordOutcome::Undecided
         } else if self.is_aborted(number) {
-            Fate::Aborted
+            RecordOutcome::Aborted
         } else {
-            Fate::Committed
+            RecordOutcome::Committed
         }
     }
 
@@ -110,14 +110,14 @@ impl Outcomes {
     pub(crate) fn is_newer_than(&self, catalog: &Numbers) -> bool {
         self.numbers.next() > catalog.next()
             || self.numbers.n_aborts() > catalog.n_aborts()
-            || catalog.open().any(|(number, _)| self.fate(number) != Fate::Undecided)
+            || catalog.open().any(|(number, _)| self.fate(number) != RecordOutcome::Undecided)
             // A timeout may have aborted a committed transaction, because an outdated catalog called it open.
             || catalog.unsaved_aborts().any(|number| self.has_committed(number))
     }
 
     /// Whether a transaction is known to have committed. A lower number may be an abort that was dropped.
     pub(in crate::log) fn has_committed(&self, number: u64) -> bool {
-        number >= self.complete_from_number && self.fate(number) == Fate::Committed
+        number >= self.complete_from_number && self.fate(number) == RecordOutcome::Committed
     }
 
     /// These outcomes as they are saved for a log with these offsets: the aborts that wait get the log's end, and those

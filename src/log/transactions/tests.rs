@@ -16,15 +16,20 @@ fn numbers(outcomes: &[Option<TransactionOutcome>]) -> Numbers {
 const COMMIT: Option<TransactionOutcome> = Some(TransactionOutcome::Commit);
 const ABORT: Option<TransactionOutcome> = Some(TransactionOutcome::Abort);
 
-fn fates(outcomes: &Outcomes) -> [Fate; 5] {
+fn fates(outcomes: &Outcomes) -> [RecordOutcome; 5] {
     [0, 1, 2, 3, 4].map(|number| outcomes.fate(number))
 }
 
 #[test]
 fn a_record_has_the_same_fate_before_and_after_its_abort_moves_from_the_catalog_to_the_file() {
     let mut catalog = numbers(&[COMMIT, ABORT, None]);
-    let expected =
-        [Fate::Committed, Fate::Committed, Fate::Aborted, Fate::Undecided, Fate::Undecided];
+    let expected = [
+        RecordOutcome::Committed,
+        RecordOutcome::Committed,
+        RecordOutcome::Aborted,
+        RecordOutcome::Undecided,
+        RecordOutcome::Undecided,
+    ];
     let known = Outcomes::default().following(&catalog);
     assert_eq!((fates(&known), known.stable_limit()), (expected, Some(Offset(3))));
 

@@ -20,7 +20,7 @@ use super::effect::Effect;
 use super::error::AccessListError;
 use super::model::Model;
 use super::policy::{Policy, Rule};
-use super::verdicts::{Request, Verdict, Verdicts};
+use super::verdicts::{AclRequest, AclVerdict, Verdicts};
 use super::wildcard;
 use crate::locks::RwLock;
 
@@ -29,7 +29,7 @@ const ANY_LOG: &str = "*";
 
 /// The rules of an ACL.
 pub(in crate::security) struct Rules {
-    source: Source,
+    source: VerdictSource,
     effect: Effect,
     /// Where each rule stands in the policy file, in Casbin's order.
     rules: Vec<Arc<Rule>>,
@@ -40,7 +40,7 @@ pub(in crate::security) struct Rules {
 }
 
 /// Where verdicts come from.
-enum Source {
+enum VerdictSource {
     /// In the built-in model each rule allows exactly one request, so a lookup does what Casbin would.
     Index(Verdicts),
     Casbin(Box<Evaluator>),
@@ -68,12 +68,12 @@ impl Rules {
         let admin_objects = policy.admin_objects(&model);
         let evaluator = Evaluator::new(model, &policy).map_err(error)?;
         // Only evaluating a matcher shows whether it can be evaluated.
-        let trial = Request { subject: "somebody", object: ANY_LOG, action: Action::Produce };
+        let trial = AclRequest { subject: "somebody", object: ANY_LOG, action: Action::Produce };
         evaluator.evaluate(trial).map_err(error)?;
         let source = if is_built_in {
-            Source::Index(index_of(&policy))
+            VerdictSource::Index(index_of(&policy))
         } else {
-            Source::Casbin(Box::new(evaluator))
+            VerdictSource::Casbin(Box::new(evaluator))
         };
         let rules = policy.rules.into_iter().map(|(_, rule)| rule).collect();
         Ok(Rules { source, effect, rules, with_describe, admin_objects })
@@ -81,18 +81,20 @@ impl Rules {
 
     /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.
     pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
-        let verdict = self.verdict(Request { subject, object: log, action }, Evaluator::verdict);
+        let verdict = self.verdict(AclRequest { subject, object: log, action }, Evaluator::verdict);
         let rule = match verdict {
-            Verdict::AllowedBy(index) | Verdict::DeniedBy(index) => self.rules.get(index as usize),
-            Verdict::NoRule | Verdict::Failed => None,
+            AclVerdict::AllowedBy(index) | AclVerdict::DeniedBy(index) => {
+                self.rules.get(index as usize)
+            }
+            AclVerdict::NoRule | AclVerdict::Failed => None,
         };
-        Evaluation { allowed: matches!(verdict, Verdict::AllowedBy(_)), rule: rule.cloned() }
+        Evaluation { allowed: matches!(verdict, AclVerdict::AllowedBy(_)), rule: rule.cloned() }
     }
 
     /// Like [`Rules::decide`], for a server: an evaluation holds up no other task.
     pub(super) fn allows(&self, subject: &str, log: &str, action: Action) -> bool {
-        let request = Request { subject, object: log, action };
-        matches!(self.verdict(request, Evaluator::verdict_for_server), Verdict::AllowedBy(_))
+        let request = AclRequest { subject, object: log, action };
+        matches!(self.verdict(request, Evaluator::verdict_for_server), AclVerdict::AllowedBy(_))
     }
 
     /// Combines the verdicts for the log and for `*`. A deny rule wins over an allow rule, except where the model lets
@@ -100,34 +102,34 @@ impl Rules {
     /// since it may be the rule that forbids it.
     fn verdict(
         &self,
-        request: Request<'_>,
-        ask: impl Fn(&Evaluator, Request<'_>) -> Verdict,
-    ) -> Verdict {
+        request: AclRequest<'_>,
+        ask: impl Fn(&Evaluator, AclRequest<'_>) -> AclVerdict,
+    ) -> AclVerdict {
         let is_describe = request.action == Action::Describe;
         if is_describe && self.with_describe.is_empty() {
-            return Verdict::NoRule;
+            return AclVerdict::NoRule;
         }
         let names_action =
             |index: u32| !is_describe || self.with_describe.contains(&(index as usize));
         let verdict_of = |request| match &self.source {
-            Source::Index(index) => index.get(request).unwrap_or(Verdict::NoRule),
-            Source::Casbin(evaluator) => match ask(evaluator, request) {
-                Verdict::AllowedBy(index) if !names_action(index) => Verdict::NoRule,
+            VerdictSource::Index(index) => index.get(request).unwrap_or(AclVerdict::NoRule),
+            VerdictSource::Casbin(evaluator) => match ask(evaluator, request) {
+                AclVerdict::AllowedBy(index) if !names_action(index) => AclVerdict::NoRule,
                 verdict => verdict,
             },
         };
         let of_log = verdict_of(request);
         let is_final = match of_log {
-            Verdict::NoRule => false,
-            Verdict::AllowedBy(_) => self.effect == Effect::AllowOverride,
-            Verdict::DeniedBy(_) | Verdict::Failed => true,
+            AclVerdict::NoRule => false,
+            AclVerdict::AllowedBy(_) => self.effect == Effect::AllowOverride,
+            AclVerdict::DeniedBy(_) | AclVerdict::Failed => true,
         };
         if is_final || request.object == ANY_LOG {
             return of_log;
         }
-        match (of_log, verdict_of(Request { object: ANY_LOG, ..request })) {
-            (Verdict::AllowedBy(_), Verdict::NoRule | Verdict::AllowedBy(_)) => of_log,
-            (Verdict::AllowedBy(allow), Verdict::DeniedBy(deny))
+        match (of_log, verdict_of(AclRequest { object: ANY_LOG, ..request })) {
+            (AclVerdict::AllowedBy(_), AclVerdict::NoRule | AclVerdict::AllowedBy(_)) => of_log,
+            (AclVerdict::AllowedBy(allow), AclVerdict::DeniedBy(deny))
                 if self.effect == Effect::Priority && allow < deny =>
             {
                 of_log
@@ -144,7 +146,7 @@ fn index_of(policy: &Policy) -> Verdicts {
         if let [subject, object, action] = &fields[..]
             && let Some(action) = Action::from_name(action)
         {
-            verdicts.insert(Request { subject, object, action }, Verdict::AllowedBy(index));
+            verdicts.insert(AclRequest { subject, object, action }, AclVerdict::AllowedBy(index));
         }
     }
     verdicts
@@ -187,13 +189,13 @@ impl Evaluator {
     }
 
     /// The cached verdict, or else Casbin's, which is computed on this thread.
-    pub(super) fn verdict(&self, request: Request<'_>) -> Verdict {
+    pub(super) fn verdict(&self, request: AclRequest<'_>) -> AclVerdict {
         if let Some(verdict) = self.cached(request) {
             return verdict;
         }
         let verdict = self.evaluate(request).unwrap_or_else(|reason| {
             tracing::error!("ACL: {reason}; denied");
-            Verdict::Failed
+            AclVerdict::Failed
         });
         let mut cache = self.cache.write();
         cache.insert(request, verdict);
@@ -204,7 +206,7 @@ impl Evaluator {
 
     /// Like [`Evaluator::verdict`], for a server. Before an evaluation, this thread hands its other tasks over to
     /// another one. That is rare enough to afford, and checks can stay synchronous, as in the `poll` of a stream.
-    fn verdict_for_server(&self, request: Request<'_>) -> Verdict {
+    fn verdict_for_server(&self, request: AclRequest<'_>) -> AclVerdict {
         self.cached(request).unwrap_or_else(|| match Handle::try_current() {
             Ok(runtime) if runtime.runtime_flavor() == RuntimeFlavor::MultiThread => {
                 block_in_place(|| {
@@ -217,12 +219,12 @@ impl Evaluator {
         })
     }
 
-    fn cached(&self, request: Request<'_>) -> Option<Verdict> {
+    fn cached(&self, request: AclRequest<'_>) -> Option<AclVerdict> {
         self.cache.read().get(request)
     }
 
     /// Asks Casbin, without the cache.
-    pub(super) fn evaluate(&self, request: Request<'_>) -> Result<Verdict, String> {
+    pub(super) fn evaluate(&self, request: AclRequest<'_>) -> Result<AclVerdict, String> {
         let fields = (request.subject, request.object, request.action.as_str());
         // Some of Casbin's functions panic on some arguments. The enforcer has no state that a panic could break.
         let enforced = catch_unwind(AssertUnwindSafe(|| self.enforcer.enforce(fields)));
@@ -230,9 +232,9 @@ impl Evaluator {
         let is_allowed = enforced.map_err(|error| format!("evaluation failed: {error}"))?;
         // An empty policy has no rule, but Casbin asks the matcher about an empty one, which may match.
         Ok(match Effect::decided_by().filter(|_| self.has_rules) {
-            Some(index) if is_allowed => Verdict::AllowedBy(index as u32),
-            Some(index) => Verdict::DeniedBy(index as u32),
-            None => Verdict::NoRule,
+            Some(index) if is_allowed => AclVerdict::AllowedBy(index as u32),
+            Some(index) => AclVerdict::DeniedBy(index as u32),
+            None => AclVerdict::NoRule,
         })
     }
 }
@@ -399,7 +401,8 @@ mod tests {
         }
     }
 
-    const REQUEST: Request = Request { subject: "bob", object: "mine", action: Action::Produce };
+    const REQUEST: AclRequest =
+        AclRequest { subject: "bob", object: "mine", action: Action::Produce };
     const PATIENCE: Duration = Duration::from_secs(30);
 
     fn evaluator() -> Evaluator {
@@ -411,10 +414,10 @@ mod tests {
     #[test]
     fn casbin_is_asked_only_once_about_a_request() {
         let mut evaluator = evaluator();
-        assert_eq!(evaluator.verdict_for_server(REQUEST), Verdict::AllowedBy(0));
+        assert_eq!(evaluator.verdict_for_server(REQUEST), AclVerdict::AllowedBy(0));
         evaluator.enforcer.get_mut_model().clear_policy();
-        assert_eq!(evaluator.evaluate(REQUEST), Ok(Verdict::NoRule));
-        assert_eq!(evaluator.verdict_for_server(REQUEST), Verdict::AllowedBy(0));
+        assert_eq!(evaluator.evaluate(REQUEST), Ok(AclVerdict::NoRule));
+        assert_eq!(evaluator.verdict_for_server(REQUEST), AclVerdict::AllowedBy(0));
     }
 
     #[test]
@@ -433,6 +436,6 @@ mod tests {
         let other = others.recv_timeout(PATIENCE);
         drop(cache);
         assert_eq!(other, Ok(()), "the evaluation holds up the worker");
-        assert_eq!(runtime.block_on(verdict).expect("no panic"), Verdict::AllowedBy(0));
+        assert_eq!(runtime.block_on(verdict).expect("no panic"), AclVerdict::AllowedBy(0));
     }
 }

@@ -10,7 +10,7 @@ const BYTES_PER_ENTRY: usize = 160;
 
 /// What the rules say about one object. A rule is named by its index in the policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum AclVerdict {
     NoRule,
     AllowedBy(u32),
     DeniedBy(u32),
@@ -20,7 +20,7 @@ pub(super) enum Verdict {
 
 /// A request about one object.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Request<'a> {
+pub(super) struct AclRequest<'a> {
     pub(super) subject: &'a str,
     pub(super) object: &'a str,
     pub(super) action: Action,
@@ -34,16 +34,16 @@ pub(super) struct Verdicts {
 
 #[derive(Debug, Default)]
 struct OfSubject {
-    objects: HashMap<Box<str>, [Option<Verdict>; Action::ALL.len()]>,
+    objects: HashMap<Box<str>, [Option<AclVerdict>; Action::ALL.len()]>,
     n_bytes: usize,
 }
 
 impl Verdicts {
-    pub(super) fn get(&self, request: Request<'_>) -> Option<Verdict> {
+    pub(super) fn get(&self, request: AclRequest<'_>) -> Option<AclVerdict> {
         self.subjects.get(request.subject)?.objects.get(request.object)?[request.action as usize]
     }
 
-    pub(super) fn insert(&mut self, request: Request<'_>, verdict: Verdict) {
+    pub(super) fn insert(&mut self, request: AclRequest<'_>, verdict: AclVerdict) {
         let mut added_bytes = 0;
         let of_subject = self.subjects.entry(request.subject.into()).or_insert_with(|| {
             added_bytes += BYTES_PER_ENTRY + request.subject.len();
@@ -89,17 +89,17 @@ mod tests {
     #[test]
     fn a_caller_with_ever_new_names_stays_within_the_bound_and_evicts_only_itself() {
         const MAX_BYTES: usize = 100 * BYTES_PER_ENTRY;
-        let modest = Request { subject: "modest", object: "orders", action: Action::Consume };
+        let modest = AclRequest { subject: "modest", object: "orders", action: Action::Consume };
         let mut verdicts = Verdicts::default();
-        verdicts.insert(modest, Verdict::AllowedBy(7));
+        verdicts.insert(modest, AclVerdict::AllowedBy(7));
         for number in 0..1000 {
             let object = &number.to_string();
-            verdicts.insert(Request { subject: "greedy", object, ..modest }, Verdict::NoRule);
+            verdicts.insert(AclRequest { subject: "greedy", object, ..modest }, AclVerdict::NoRule);
             verdicts.shrink_to(MAX_BYTES);
             let n_objects: usize = verdicts.subjects.values().map(|it| it.objects.len()).sum();
             assert!(n_objects < 100, "{n_objects} objects");
         }
-        assert_eq!(verdicts.get(modest), Some(Verdict::AllowedBy(7)));
-        assert_eq!(verdicts.get(Request { action: Action::Admin, ..modest }), None);
+        assert_eq!(verdicts.get(modest), Some(AclVerdict::AllowedBy(7)));
+        assert_eq!(verdicts.get(AclRequest { action: Action::Admin, ..modest }), None);
     }
 }

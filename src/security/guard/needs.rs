@@ -12,7 +12,7 @@ use crate::security::access_error::{AccessError, CredentialKind, quoted};
 use crate::security::identity::Identity;
 use crate::security::need::{Need, Resource};
 use crate::security::operations::ways_to_meet;
-use crate::security::stored::Stored;
+use crate::security::stored::UsableAccess;
 
 impl Guard {
     /// Whether the policy file meets a need. A custom model may take long to decide, but holds up no other task.
@@ -35,11 +35,11 @@ impl Guard {
     ) -> Option<bool> {
         let ways = ways_to_meet(need, on);
         match self.stored() {
-            Stored::Trusted(access) => {
+            UsableAccess::Trusted(access) => {
                 Some(ways.iter().any(|operations| operations.are_allowed(&access, identity, on)))
             }
-            Stored::Untrusted if !ways.is_empty() => None,
-            Stored::Untrusted | Stored::Off => Some(false),
+            UsableAccess::Untrusted if !ways.is_empty() => None,
+            UsableAccess::Untrusted | UsableAccess::Off => Some(false),
         }
     }
 
@@ -77,11 +77,11 @@ impl Guard {
         let quoted = quoted(&object);
         let ways = if self.access_trust().is_some() { ways_to_meet(need, on) } else { &[] };
         let deny_rule = match self.stored() {
-            Stored::Trusted(access) => {
+            UsableAccess::Trusted(access) => {
                 let rule = ways.iter().find_map(|it| it.deny_rule(&access, identity, on));
                 rule.map(ToString::to_string)
             }
-            Stored::Untrusted | Stored::Off => None,
+            UsableAccess::Untrusted | UsableAccess::Off => None,
         };
         let ways = Vec::from_iter(ways.iter().map(|operations| operations.describe(&quoted)));
         let operations = (!ways.is_empty()).then(|| ways.join(", or "));
@@ -121,7 +121,7 @@ impl Guard {
         if let Some(list) = &self.access_list {
             patterns.extend(list.admin_objects());
         }
-        if let Stored::Trusted(access) = self.stored() {
+        if let UsableAccess::Trusted(access) = self.stored() {
             let rules = access
                 .rules()
                 .filter(|it| matches!(it.operation, Operation::Create | Operation::All));

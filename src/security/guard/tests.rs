@@ -34,7 +34,7 @@ fn reason(guard: &Guard, certificate: Option<&str>, bearer: Option<&str>) -> Str
 }
 
 fn authenticate(guard: &Guard, credentials: &Credentials<'_>) -> Result<Subject, Unauthenticated> {
-    guard.require_known(credentials, Attempt::default()).map(|(subject, _)| subject)
+    guard.require_known(credentials, LoginAttempt::default()).map(|(subject, _)| subject)
 }
 
 /// Checks an action on the log `mine`, as a stream does again and again.
@@ -213,7 +213,7 @@ fn the_session_of_a_token_ends_once_no_file_has_its_key() {
     let guard = Guard::new(GuardConfig { verifier, ..GuardConfig::default() });
     let sessions = [&leaked, &moved].map(|key| {
         let token = token_of(&key.private, "root");
-        let known = guard.require_known(&credentials(None, Some(&token)), Attempt::default());
+        let known = guard.require_known(&credentials(None, Some(&token)), LoginAttempt::default());
         known.expect("a valid token").1.expect("a session")
     });
     let checks = || sessions.each_ref().map(Session::check);

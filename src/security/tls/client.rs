@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use tokio_rustls::client::TlsStream;
 use tower::Service;
 
-use super::load::{Identity, VERSIONS, provider, setup_error};
+use super::load::{IdentityPem, VERSIONS, provider, setup_error};
 use super::server::ServerTls;
 use super::validity::Validity;
 use super::{Alpn, ConnectError, IdentityFiles, Reloaded, TlsError, pem};
@@ -117,7 +117,7 @@ impl fmt::Debug for ClientTls {
 #[derive(PartialEq)]
 pub(in crate::security) struct ClientFileContents {
     ca: Vec<u8>,
-    identity: Option<Identity>,
+    identity: Option<IdentityPem>,
 }
 
 impl FileSource for ClientTlsOptions {

@@ -48,20 +48,20 @@ impl From<Comparison> for Reloaded {
 
 /// The contents of the files of an identity.
 #[derive(PartialEq)]
-pub(super) struct Identity {
+pub(super) struct IdentityPem {
     cert: Vec<u8>,
     key: Secret,
 }
 
 impl IdentityFiles {
-    pub(super) fn read(&self) -> Result<Identity, TlsError> {
-        Ok(Identity { cert: read_public(&self.cert)?, key: read_secret(&self.key)? })
+    pub(super) fn read(&self) -> Result<IdentityPem, TlsError> {
+        Ok(IdentityPem { cert: read_public(&self.cert)?, key: read_secret(&self.key)? })
     }
 
     /// Parses the files into the certificate chain, leaf first, and the key.
     pub(super) fn parse(
         &self,
-        identity: &Identity,
+        identity: &IdentityPem,
     ) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), TlsError> {
         let chain = pem::certificates(&self.cert, &identity.cert)?;
         Ok((chain, pem::private_key(&self.key, &identity.key)?))

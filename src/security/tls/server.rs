@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 
-use super::load::{Identity, VERSIONS, provider, setup_error};
+use super::load::{IdentityPem, VERSIONS, provider, setup_error};
 use super::validity::Validity;
 use super::{AcceptError, IdentityFiles, Reloaded, TlsError, pem};
 use crate::security::file::read_public;
@@ -102,7 +102,7 @@ impl fmt::Debug for ServerTls {
 
 #[derive(PartialEq)]
 pub(in crate::security) struct ServerFileContents {
-    identity: Identity,
+    identity: IdentityPem,
     client_ca: Option<Vec<u8>>,
 }
 

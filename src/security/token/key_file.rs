@@ -10,7 +10,7 @@ use super::form::Form;
 use super::jwks::{Jwks, SkippedKey, UsableKeys};
 use super::public_key::{KeyResult, VerificationKey};
 use crate::security::exposure::exposure;
-use crate::security::file::{self, Access, FileError};
+use crate::security::file::{self, FileError, FilePermissions};
 use crate::security::secret::Secret;
 use crate::security::text::clean_pem;
 
@@ -19,7 +19,7 @@ use crate::security::text::clean_pem;
 pub(super) struct KeyFile {
     path: PathBuf,
     contents: Secret,
-    access: Access,
+    access: FilePermissions,
 }
 
 impl KeyFile {

@@ -48,10 +48,10 @@ pub(crate) struct ProviderKeys {
     /// The CAs that `fetch` trusts, and reloads.
     tls: Option<Arc<ClientTls>>,
     keys: ArcSwap<Vec<VerificationKey>>,
-    state: watch::Sender<State>,
+    state: watch::Sender<KeyFetchState>,
 }
 
-struct State {
+struct KeyFetchState {
     /// When the fetch became due that hasn't ended yet. Setting this wakes the task.
     due_since: Option<Instant>,
     /// Whether an operator has asked for a fetch since the last one began.
@@ -65,7 +65,7 @@ struct State {
 impl ProviderKeys {
     /// There are no keys until the first fetch, which is due at once.
     pub(crate) fn new(url: String, fetch: Fetch) -> ProviderKeys {
-        let state = State {
+        let state = KeyFetchState {
             due_since: Some(Instant::now()),
             is_requested: false,
             last_login_fetch: None,
@@ -95,7 +95,7 @@ impl ProviderKeys {
             let failure = self.refresh().await.err();
             let pause = if failure.is_some() { RETRY_INTERVAL } else { REFRESH_INTERVAL };
             self.end_fetch(failure);
-            let is_due = |state: &State| state.due_since.is_some() || state.is_requested;
+            let is_due = |state: &KeyFetchState| state.due_since.is_some() || state.is_requested;
             let _ = timeout(pause, changes.wait_for(is_due)).await;
             self.state.send_modify(|state| {
                 state.due_since.get_or_insert_with(Instant::now);

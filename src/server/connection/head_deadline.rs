@@ -13,10 +13,10 @@ use crate::wire::read_deadline::DeadlineRule;
 
 /// Tracks whether a connection has a request in flight. The connection's stream and its service share it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct RequestTracker(Arc<State>);
+pub(crate) struct RequestTracker(Arc<HeadDeadlineState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct HeadDeadlineState {
     is_responding: AtomicBool,
     n_requests: AtomicU64,
     /// Whether the newest request has a body.

@@ -9,10 +9,10 @@ use tokio::time::{Instant, sleep};
 
 /// The calls in flight on one connection. The connection and its service share it.
 #[derive(Clone, Debug)]
-pub(crate) struct OpenCalls(Arc<State>);
+pub(crate) struct OpenCalls(Arc<OpenCallsState>);
 
 #[derive(Debug)]
-struct State {
+struct OpenCallsState {
     began: Instant,
     n_open: AtomicUsize,
     /// When the last call ended, in microseconds since the connection began.
@@ -30,7 +30,7 @@ impl OpenCalls {
         let n_open = AtomicUsize::new(0);
         let ended_us = AtomicU64::new(0);
         let none_open = Notify::new();
-        OpenCalls(Arc::new(State { began: Instant::now(), n_open, ended_us, none_open }))
+        OpenCalls(Arc::new(OpenCallsState { began: Instant::now(), n_open, ended_us, none_open }))
     }
 
     pub(crate) fn begin(&self) -> OpenCall {
@@ -78,7 +78,7 @@ impl OpenCalls {
 
 impl Drop for OpenCall {
     fn drop(&mut self) {
-        let State { began, n_open, ended_us, none_open } = &*self.0.0;
+        let OpenCallsState { began, n_open, ended_us, none_open } = &*self.0.0;
         let now_us = u64::try_from(began.elapsed().as_micros()).unwrap_or(u64::MAX);
         ended_us.fetch_max(now_us, Ordering::AcqRel);
         if n_open.fetch_sub(1, Ordering::AcqRel) == 1 {

@@ -132,7 +132,7 @@ impl<S: AsyncWrite + Unpin, F: Unpin> AsyncWrite for QuickAck<S, F> {
 
 /// Frames that have their length in a header of `N` bytes.
 #[derive(Debug)]
-pub(crate) struct Frames<const N: usize> {
+pub(crate) struct LengthFrames<const N: usize> {
     /// Reads a header: the bytes that follow it, and whether the request goes on in another frame.
     parse: fn([u8; N]) -> (u32, bool),
     header: [u8; N],
@@ -142,37 +142,37 @@ pub(crate) struct Frames<const N: usize> {
     is_continued: bool,
 }
 
-impl<const N: usize> Frames<N> {
-    const fn new(parse: fn([u8; N]) -> (u32, bool)) -> Frames<N> {
-        Frames { parse, header: [0; N], n_header_bytes: 0, n_missing: 0, is_continued: false }
+impl<const N: usize> LengthFrames<N> {
+    const fn new(parse: fn([u8; N]) -> (u32, bool)) -> LengthFrames<N> {
+        LengthFrames { parse, header: [0; N], n_header_bytes: 0, n_missing: 0, is_continued: false }
     }
 }
 
-pub(crate) fn tls_records() -> Frames<5> {
-    Frames::new(|[.., high, low]| (u16::from_be_bytes([high, low]).into(), false))
+pub(crate) fn tls_records() -> LengthFrames<5> {
+    LengthFrames::new(|[.., high, low]| (u16::from_be_bytes([high, low]).into(), false))
 }
 
-pub(crate) fn kafka_requests() -> Frames<4> {
-    Frames::new(|length| (u32::from_be_bytes(length), false))
+pub(crate) fn kafka_requests() -> LengthFrames<4> {
+    LengthFrames::new(|length| (u32::from_be_bytes(length), false))
 }
 
 /// A short DATA frame counts as complete even if its stream stays open, since it ends a message of a streaming call.
-pub(crate) fn http2_frames() -> Frames<9> {
+pub(crate) fn http2_frames() -> LengthFrames<9> {
     const PREFACE_BYTES: usize = 24;
     const DATA: u8 = 0;
     const HEADERS: u8 = 1;
     const END_STREAM: u8 = 1;
     const FULL_FRAME_BYTES: u32 = 16 << 10;
 
-    let frames = Frames::new(|[high, middle, low, kind, flags, ..]: [u8; 9]| {
+    let frames = LengthFrames::new(|[high, middle, low, kind, flags, ..]: [u8; 9]| {
         let length = u32::from_be_bytes([0, high, middle, low]);
         let needs_more = kind == HEADERS || kind == DATA && length >= FULL_FRAME_BYTES;
         (length, needs_more && flags & END_STREAM == 0)
     });
-    Frames { n_missing: PREFACE_BYTES, ..frames }
+    LengthFrames { n_missing: PREFACE_BYTES, ..frames }
 }
 
-impl<const N: usize> Framing for Frames<N> {
+impl<const N: usize> Framing for LengthFrames<N> {
     fn feed(&mut self, mut bytes: &[u8]) {
         loop {
             let n_skipped = self.n_missing.min(bytes.len());

@@ -35,7 +35,7 @@ use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
 use super::status::{of_denial, status, too_many_logins, with_code};
 use crate::error::StableCode;
-use crate::server::admission::{Access, Admission, Certificate, Denial, Need, Remote};
+use crate::server::admission::{Admission, Certificate, Denial, Need, Remote, RequiredAccess};
 use crate::server::caller::{Caller, subject_of};
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget};
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
@@ -69,7 +69,7 @@ pub(in crate::server) struct Calls {
 
 /// The client of a connection: its address, certificate and limits.
 #[derive(Clone, Debug)]
-pub(in crate::server) struct Client {
+pub(in crate::server) struct GrpcClientInfo {
     pub(in crate::server) address: Option<ClientAddress>,
     pub(in crate::server) certificate: Option<Certificate>,
     pub(in crate::server) long_calls: LongCalls,
@@ -95,7 +95,7 @@ impl Calls {
     pub(in crate::server) fn respond<B>(
         &self,
         request: Request<B>,
-        client: &Client,
+        client: &GrpcClientInfo,
     ) -> impl Future<Output = Response<MeteredBody>> + Send + use<B>
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
@@ -143,7 +143,7 @@ impl Calls {
         }
     }
 
-    fn begin<B>(&self, request: Request<B>, client: &Client) -> (Responding, Admitted)
+    fn begin<B>(&self, request: Request<B>, client: &GrpcClientInfo) -> (Responding, Admitted)
     where
         B: HttpBody<Data = Bytes, Error: Into<axum::BoxError> + Send> + Send + Unpin + 'static,
     {
@@ -164,7 +164,7 @@ impl Calls {
             request.extensions_mut().insert(response_memory.clone());
             request.extensions_mut().insert(client.long_calls.clone());
         }
-        if access == Access::PerLog
+        if access == RequiredAccess::PerLog
             && let Some(address) = client.address
         {
             request.extensions_mut().insert(address);
@@ -201,8 +201,8 @@ impl Calls {
     fn admit<B>(
         &self,
         request: &Request<B>,
-        client: &Client,
-    ) -> Result<(Deadline, Access, Caller), Box<Response<tonic::body::Body>>> {
+        client: &GrpcClientInfo,
+    ) -> Result<(Deadline, RequiredAccess, Caller), Box<Response<tonic::body::Body>>> {
         let headers = request.headers();
         let reject = |status: Status| Box::new(status.into_http());
         let deadline = Deadline::of(headers).map_err(reject)?;
@@ -214,14 +214,16 @@ impl Calls {
 
         let access = access::access(request.uri().path());
         // The permission to change the cluster is that on the default log, whatever the call names.
-        let is_for_records =
-            matches!(access, Some(Access::Needs(Need::Append | Need::Read | Need::SeeOffsets)));
+        let is_for_records = matches!(
+            access,
+            Some(RequiredAccess::Needs(Need::Append | Need::Read | Need::SeeOffsets))
+        );
         let name =
             headers.get(const { HeaderName::from_static(LOG_NAME) }).filter(|_| is_for_records);
         let name = name.map(|name| String::from_utf8_lossy(name.as_bytes()));
 
         // Only callers with valid credentials learn which methods don't exist.
-        let needed = access.unwrap_or(Access::Known);
+        let needed = access.unwrap_or(RequiredAccess::Known);
         let remote = Remote {
             protocol: Protocol::Grpc.as_str(),
             address: client.address.map(|address| address.0),

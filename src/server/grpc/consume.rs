@@ -69,7 +69,7 @@ struct ChunkReader {
 }
 
 /// The content of one message: a chunk, whose records may be in `frames` instead.
-struct Content {
+struct MessageContent {
     chunk: Chunk,
     frames: Vec<u8>,
 }
@@ -97,7 +97,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
     let message =
         |record: crate::service::Record| v1::ConsumeResponse { record: Some(record.into()) };
     Box::pin(reader.into_chunks().flat_map(move |chunk| match chunk {
-        Ok(Content { chunk, .. }) => {
+        Ok(MessageContent { chunk, .. }) => {
             stream::iter(chunk.records).map(move |record| Ok(message(record))).left_stream()
         }
         Err(error) => stream::iter([Err(status(&error))]).right_stream(),
@@ -142,7 +142,7 @@ pub(super) async fn in_batches(
         has_sent: false,
     };
 
-    let message = |Content { chunk, frames }| v1::ConsumeBatchResponse {
+    let message = |MessageContent { chunk, frames }| v1::ConsumeBatchResponse {
         frames: frames.into(),
         next_offset: Some(chunk.next.0),
         records: chunk.records.into_iter().map(v1::Record::from).collect(),
@@ -218,7 +218,7 @@ async fn after_flush<T>(future: impl Future<Output = T>) -> T {
 
 impl ChunkReader {
     /// Streams chunks up to the end of the range, or to the first error.
-    fn into_chunks(self) -> impl Stream<Item = Result<Content, ServiceError>> + Send {
+    fn into_chunks(self) -> impl Stream<Item = Result<MessageContent, ServiceError>> + Send {
         stream::unfold(Some(self), async |reader| {
             let mut reader = reader?;
             match reader.next_chunk().await {
@@ -263,25 +263,26 @@ impl ChunkReader {
         }
     }
 
-    async fn read(&self) -> Result<Content, ServiceError> {
+    async fn read(&self) -> Result<MessageContent, ServiceError> {
         let log = &self.source.log;
         let limits = ScanLimits { max_bytes: self.max_bytes(), ..self.limits };
         if self.sends_frames
             && let Some((frames, next)) = log.scan_as_frames(self.next, limits).await?
         {
-            return Ok(Content { chunk: Chunk { next, ..Chunk::default() }, frames });
+            return Ok(MessageContent { chunk: Chunk { next, ..Chunk::default() }, frames });
         }
         let chunk = search(log, self.next, limits, self.filter.as_ref()).await?;
-        Ok(Content { chunk: defer_large_record(chunk), frames: Vec::new() })
+        Ok(MessageContent { chunk: defer_large_record(chunk), frames: Vec::new() })
     }
 
-    async fn next_chunk(&mut self) -> Result<Option<Content>, ServiceError> {
+    async fn next_chunk(&mut self) -> Result<Option<MessageContent>, ServiceError> {
         while self.limits.end.is_none_or(|end| self.next < end) {
             if !after_flush(self.wait_for_next()).await? {
                 return Ok(None);
             }
-            let n_bytes = |content: &Content| bytes_of(&content.chunk) + content.frames.len();
-            let Content { chunk, frames } =
+            let n_bytes =
+                |content: &MessageContent| bytes_of(&content.chunk) + content.frames.len();
+            let MessageContent { chunk, frames } =
                 match self.source.memory.read(|| self.read(), n_bytes).await {
                     // The stream's own last message may hold the memory, and a client may pause for as long as it likes.
                     Err(ServiceError { code: StableCode::Busy, .. }) if self.has_sent => continue,
@@ -296,7 +297,7 @@ impl ChunkReader {
             if shows_progress || has_records || !chunk.missing.is_empty() {
                 self.has_sent = true;
                 self.count_buffer(&chunk);
-                return Ok(Some(Content { chunk, frames }));
+                return Ok(Some(MessageContent { chunk, frames }));
             }
         }
         Ok(None)

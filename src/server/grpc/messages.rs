@@ -20,7 +20,7 @@ use super::status::of_denial;
 use super::status::{status, too_long, too_many_messages, too_slow};
 use crate::locks::Mutex;
 use crate::server::ServerConfig;
-use crate::server::admission::Access;
+use crate::server::admission::RequiredAccess;
 use crate::server::lease::Lease;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::service::ServiceError;
@@ -61,7 +61,7 @@ impl MessageLimits {
     pub(super) fn apply<B>(
         self: &Arc<Self>,
         request: Request<B>,
-        access: Access,
+        access: RequiredAccess,
         lease: Option<Lease>,
     ) -> (Request<LimitedBody<B>>, Arc<MessageMemory>) {
         let memory = Arc::new(MessageMemory::default());
@@ -70,7 +70,7 @@ impl MessageLimits {
             body,
             limits: Arc::clone(self),
             memory: Arc::clone(&memory),
-            needs_memory: matches!(access, Access::Needs(_) | Access::PerLog),
+            needs_memory: matches!(access, RequiredAccess::Needs(_) | RequiredAccess::PerLog),
             lease: if is_stream { lease } else { None },
             state: FrameState::Prefix { bytes: [0; PREFIX_BYTES], n_bytes: 0 },
             message_bytes: 0,

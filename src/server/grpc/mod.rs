@@ -39,6 +39,6 @@ mod transactions;
 #[path = "../../../fuzz/properties/grpc.rs"]
 pub(crate) mod fuzzing;
 
-pub(super) use self::call::{Calls, Client};
+pub(super) use self::call::{Calls, GrpcClientInfo};
 pub(super) use self::long_calls::{LongCalls, N_SHORT_CALLS};
 pub(super) use self::services::calls;

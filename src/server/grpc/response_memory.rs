@@ -19,10 +19,10 @@ use crate::service::ServiceError;
 /// Carries reservations from a method, which makes messages, to the body that tonic encodes them into. An extension of
 /// the request.
 #[derive(Clone, Debug)]
-pub(super) struct ResponseMemory(Arc<State>);
+pub(super) struct ResponseMemory(Arc<ResponseMemoryState>);
 
 #[derive(Debug)]
-struct State {
+struct ResponseMemoryState {
     budget: Arc<ResponseBudget>,
     limit: OverflowLimit,
     /// Whether the method changes nothing, so that a retry is safe.
@@ -34,7 +34,7 @@ struct State {
 impl ResponseMemory {
     pub(super) fn new(budget: &Arc<ResponseBudget>, limit: &OverflowLimit, path: &str) -> Self {
         let method = path.rsplit('/').next().unwrap_or_default();
-        ResponseMemory(Arc::new(State {
+        ResponseMemory(Arc::new(ResponseMemoryState {
             budget: Arc::clone(budget),
             limit: limit.clone(),
             is_read_only: method.starts_with("List") || method.starts_with("Get"),

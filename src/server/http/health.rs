@@ -78,7 +78,7 @@ mod tests {
     use super::*;
     use crate::log::{Log, LogConfig};
     use crate::server::addresses::Addresses;
-    use crate::server::http::{Client, Parts, router};
+    use crate::server::http::{HttpClientInfo, RouteParts, router};
     use crate::server::{ServerConfig, Shutdown, shutdown};
     use crate::service::LogRegistry;
     use crate::testing::standalone::LocalLogSet;
@@ -89,7 +89,7 @@ mod tests {
         let log = Log::open(dir.path(), LogConfig::default()).expect("a log");
         let set = LocalLogSet::start(log, <_>::default(), None).expect("storage threads");
         let logs = LogRegistry::of(set.log());
-        let parts = Parts {
+        let parts = RouteParts {
             logs,
             config: &config,
             address: None,
@@ -98,7 +98,7 @@ mod tests {
         };
         let router = router(parts, Addresses::default(), true);
         let request = Request::get(path).body(Body::empty()).expect("a request");
-        let response = router.respond(request, &Client::default()).await;
+        let response = router.respond(request, &HttpClientInfo::default()).await;
         let status = response.status().as_u16();
         let body = response.into_body().collect().await.expect("a body").to_bytes();
         (status, String::from_utf8(body.to_vec()).expect("text"))

@@ -38,5 +38,5 @@ mod welcome;
 #[path = "../../../fuzz/properties/http_headers.rs"]
 pub(crate) mod fuzzing;
 
-pub(super) use self::router::{Client, Router};
-pub(super) use self::routes::{Parts, probe_router, router};
+pub(super) use self::router::{HttpClientInfo, Router};
+pub(super) use self::routes::{RouteParts, probe_router, router};

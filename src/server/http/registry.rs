@@ -137,7 +137,8 @@ async fn respond(
     let body = coding.read_body(&context.app.bodies, request.into()).await?.into_bytes();
     let actor = context.actor();
     let caller = Box::new(context.caller);
-    let request = registry::Request { pattern: route.path, path, query, body, caller, actor };
+    let request =
+        registry::RegistryRequest { pattern: route.path, path, query, body, caller, actor };
     let (status, body) = match registry.handle(route, request).await {
         Ok(body) => (StatusCode::OK, body),
         Err(error) => {

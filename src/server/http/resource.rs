@@ -19,7 +19,7 @@ use super::context::Context;
 use super::problem::Problem;
 use super::query::{LOG_ID, NAMED_PREFIX};
 use super::request_error::RequestError;
-use crate::server::admission::Access;
+use crate::server::admission::RequiredAccess;
 use crate::telemetry::{MethodMetrics, Metrics};
 
 /// The methods that have a label of their own in metrics. The last stands for all others, which bounds the cardinality.
@@ -41,7 +41,7 @@ where
 /// A handler, who may call it, and what counts its requests.
 pub(super) struct Operation {
     pub(super) handler: Handler,
-    pub(super) access: Access,
+    pub(super) access: RequiredAccess,
     pub(super) label: String,
     pub(super) metrics: MethodMetrics,
 }
@@ -50,7 +50,7 @@ impl Operation {
     /// `label` is its method and its route, or `""` and a name.
     pub(super) fn new(
         label: (&'static str, &'static str),
-        (handler, access): (Handler, Access),
+        (handler, access): (Handler, RequiredAccess),
         metrics: &Metrics,
     ) -> Operation {
         let usual = if label.0 == "POST" && label.1.ends_with("/records") { "201" } else { "200" };
@@ -72,7 +72,7 @@ impl Operations {
 pub(super) struct Resource {
     pub(super) path: &'static str,
     pub(super) documented: Paths,
-    handlers: Vec<(&'static str, (Handler, Access))>,
+    handlers: Vec<(&'static str, (Handler, RequiredAccess))>,
 }
 
 impl Resource {
@@ -91,7 +91,7 @@ impl Resource {
 
     /// Something that everybody may get, and that isn't part of the API.
     pub(super) fn open(path: &'static str, handler: Handler) -> Resource {
-        let handler = (handler, Access::Open);
+        let handler = (handler, RequiredAccess::Open);
         Resource {
             handlers: vec![("GET", handler.clone()), ("HEAD", handler)],
             ..Resource::at(path)
@@ -103,7 +103,7 @@ impl Resource {
         mut self,
         _documented: P,
         handler: impl Fn(Context, Request) -> F + Send + Sync + 'static,
-        access: Access,
+        access: RequiredAccess,
     ) -> Resource {
         let path = self.path;
         let handler = boxed(handler);
@@ -134,7 +134,7 @@ impl Resource {
         let all = [HttpMethod::Get, HttpMethod::Post, HttpMethod::Put, HttpMethod::Delete];
         let methods = Vec::from_iter(all.into_iter().filter(|it| name(it) == method));
         self.documented.add_path_operation(self.path, methods, operation);
-        self.handlers.push((method, (handler, Access::PerLog)));
+        self.handlers.push((method, (handler, RequiredAccess::PerLog)));
         self
     }
 
@@ -152,7 +152,8 @@ impl Resource {
         });
         Operations(METHODS.map(|method| {
             let own = self.handlers.iter().find(|(known, _)| *known == method);
-            let handler = own.map_or((Arc::clone(&reject), Access::Known), |(_, own)| own.clone());
+            let handler =
+                own.map_or((Arc::clone(&reject), RequiredAccess::Known), |(_, own)| own.clone());
             Operation::new((method, self.path), handler, metrics)
         }))
     }

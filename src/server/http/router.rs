@@ -24,7 +24,7 @@ use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
 use super::{coding, cors, path, registry, response_memory, welcome};
 use crate::security::{AccessError, Session};
-use crate::server::admission::{Access, Certificate, Need, Remote};
+use crate::server::admission::{Certificate, Need, Remote, RequiredAccess};
 use crate::server::caller::{Caller, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
@@ -33,7 +33,7 @@ use crate::telemetry::{Protocol, continue_from, note_answer, request_span};
 
 /// The client of a connection, as far as the connection identifies it.
 #[derive(Debug, Default)]
-pub(in crate::server) struct Client {
+pub(in crate::server) struct HttpClientInfo {
     pub(in crate::server) address: Option<ClientAddress>,
     pub(in crate::server) certificate: Option<Certificate>,
     /// `None` over TLS: there the socket can't tell whether the client has disconnected, since its `close_notify` looks
@@ -58,7 +58,7 @@ impl Router {
     pub(in crate::server) fn respond<'a>(
         &'a self,
         mut request: Request,
-        client: &'a Client,
+        client: &'a HttpClientInfo,
     ) -> impl Future<Output = Response> + Send + use<'a> {
         let started = Instant::now();
         let operation = self.find(&mut request);
@@ -92,7 +92,7 @@ impl Router {
             if let Some(caller) = caller {
                 response = caller.guard_response(response, |_| None);
             }
-            if operation.access == Access::Needs(Need::Append)
+            if operation.access == RequiredAccess::Needs(Need::Append)
                 && let Some(rejection) = response.extensions().get()
             {
                 self.app.rejections.warn(client.address, subject_of(&response), rejection);
@@ -140,7 +140,7 @@ impl Router {
         found.map_or(&self.fallback, |operations| operations.of(method))
     }
 
-    fn begin(&self, operation: &Operation, request: Request, client: &Client) -> Begun {
+    fn begin(&self, operation: &Operation, request: Request, client: &HttpClientInfo) -> Begun {
         if let Some(preflight) = cors::preflight(&self.app.origins, &request)
             && self.app.origins.check(&request).is_ok()
         {
@@ -196,9 +196,9 @@ fn is_from_browser(request: &Request) -> bool {
 /// Checks the origin of a request, its caller's permission on its log, and whether the logs are open.
 fn admit(
     app: &Arc<App>,
-    access: Access,
+    access: RequiredAccess,
     request: &Request,
-    client: &Client,
+    client: &HttpClientInfo,
 ) -> Result<Context, Box<Problem>> {
     let checked = app.origins.check(request);
     if let Err(RequestError::ForeignHost { host }) = &checked {
@@ -210,9 +210,9 @@ fn admit(
     let is_open = (app.has_console && welcome::is_visit(request))
         || (app.logs.vitals.has_registry && registry::is_open(request.uri().path()));
     let access = if is_open {
-        Access::Open
+        RequiredAccess::Open
     } else if registry::is_probe(app, request) {
-        Access::Known
+        RequiredAccess::Known
     } else {
         access
     };

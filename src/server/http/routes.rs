@@ -18,7 +18,7 @@ use super::router::Router;
 use super::{console, health, metrics, openapi, original, path, registry, v1};
 use crate::registry::SchemaRegistry;
 use crate::server::addresses::Addresses;
-use crate::server::admission::{Access, Action, Admission, Need};
+use crate::server::admission::{Action, Admission, Need, RequiredAccess};
 use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::limits::timestamps::TimestampLimit;
@@ -29,7 +29,7 @@ use crate::telemetry::{Metrics, Protocol};
 
 /// The parts from which a listener's routes are built.
 #[derive(Debug)]
-pub(in crate::server) struct Parts<'a> {
+pub(in crate::server) struct RouteParts<'a> {
     pub(in crate::server) logs: Arc<LogRegistry>,
     pub(in crate::server) config: &'a ServerConfig,
     /// The address that the listener is bound to.
@@ -40,7 +40,7 @@ pub(in crate::server) struct Parts<'a> {
 
 /// Creates all routes, for a server that clients reach at `addresses`.
 pub(in crate::server) fn router(
-    parts: Parts<'_>,
+    parts: RouteParts<'_>,
     addresses: Addresses,
     has_console: bool,
 ) -> Router {
@@ -54,7 +54,7 @@ pub(in crate::server) fn router(
     let mut api = openapi::Document::openapi();
     resources.iter().for_each(|resource| api.paths.merge(resource.documented.clone()));
     let app = App { addresses, has_console, openapi: openapi::document(&api), ..app };
-    assemble(app, &resources, (boxed(path::redirect_or_reject), Access::Known), metrics)
+    assemble(app, &resources, (boxed(path::redirect_or_reject), RequiredAccess::Known), metrics)
 }
 
 /// Creates the schema registry, which follows its topic until the shutdown.
@@ -76,20 +76,20 @@ fn start_registry(app: &App) -> Arc<SchemaRegistry> {
 
 /// Creates the routes for probes alone. Their requests aren't counted. The configuration must not have a guard, since
 /// probes have no credentials.
-pub(in crate::server) fn probe_router(parts: Parts<'_>) -> Router {
+pub(in crate::server) fn probe_router(parts: RouteParts<'_>) -> Router {
     let app = app(parts);
     let app = App { has_brief_health: true, origins: app.origins.for_any_host(), ..app };
     let reject = boxed(|_, request: Request| {
         ready(Problem::from(RequestError::NotForProbes { path: request.uri().path().to_owned() }))
     });
     // This registry is never scraped.
-    assemble(app, &probes(), (reject, Access::Open), &Metrics::default())
+    assemble(app, &probes(), (reject, RequiredAccess::Open), &Metrics::default())
 }
 
 fn assemble(
     app: App,
     resources: &[Resource],
-    fallback: (Handler, Access),
+    fallback: (Handler, RequiredAccess),
     metrics: &Metrics,
 ) -> Router {
     let mut paths = matchit::Router::new();
@@ -104,8 +104,8 @@ fn assemble(
 }
 
 /// The state of the handlers, without addresses and document.
-fn app(parts: Parts<'_>) -> App {
-    let Parts { logs, config, address, metrics, shutdown } = parts;
+fn app(parts: RouteParts<'_>) -> App {
+    let RouteParts { logs, config, address, metrics, shutdown } = parts;
     let admission = Admission::by(config.protection.guard.clone());
     App {
         schemas: Arc::new(Schemas::new(Arc::clone(&logs))),
@@ -133,23 +133,27 @@ fn app(parts: Parts<'_>) -> App {
 fn common() -> [Resource; 2] {
     [
         Resource::at("/")
-            .with(original::__path_produce, original::produce, Access::Needs(Need::Append))
-            .with(original::__path_consume, original::consume, Access::Needs(Need::Read)),
+            .with(original::__path_produce, original::produce, RequiredAccess::Needs(Need::Append))
+            .with(original::__path_consume, original::consume, RequiredAccess::Needs(Need::Read)),
         Resource::at("/openapi.json").with(
             openapi::__path_openapi,
             openapi::openapi,
-            Access::Known,
+            RequiredAccess::Known,
         ),
     ]
 }
 
 /// The routes of health checks and metrics.
 fn probes() -> [Resource; 4] {
-    let of_metrics = Access::Needs(Need::InFile(Action::Metrics));
+    let of_metrics = RequiredAccess::Needs(Need::InFile(Action::Metrics));
     [
-        Resource::at("/livez").with(health::__path_livez, health::livez, Access::Open),
-        Resource::at("/startupz").with(health::__path_startupz, health::startupz, Access::Open),
-        Resource::at("/readyz").with(health::__path_readyz, health::readyz, Access::Open),
+        Resource::at("/livez").with(health::__path_livez, health::livez, RequiredAccess::Open),
+        Resource::at("/startupz").with(
+            health::__path_startupz,
+            health::startupz,
+            RequiredAccess::Open,
+        ),
+        Resource::at("/readyz").with(health::__path_readyz, health::readyz, RequiredAccess::Open),
         Resource::at("/metrics").with(metrics::__path_metrics, metrics::metrics, of_metrics),
     ]
 }

@@ -24,7 +24,7 @@ const CONCURRENT_LOOKUPS: usize = 30;
 
 /// The client of a connection: its address, endpoint and certificate.
 #[derive(Debug)]
-pub(in crate::server) struct Client {
+pub(in crate::server) struct KafkaClientInfo {
     pub(in crate::server) address: SocketAddr,
     pub(in crate::server) endpoint: Endpoint,
     pub(in crate::server) certificate: Option<Certificate>,
@@ -34,7 +34,7 @@ pub(in crate::server) struct Client {
 pub(super) struct Call<'a> {
     pub(super) broker: &'a Broker,
     pub(super) set: &'a Logs,
-    pub(super) client: &'a Client,
+    pub(super) client: &'a KafkaClientInfo,
     pub(super) connection: Opened,
     pub(super) caller: &'a Caller,
     pub(super) client_id: &'a str,
@@ -193,20 +193,22 @@ fn refused(denied: ErrorCode) -> impl Fn(AccessError) -> Failure {
 
 /// What a failure is about, as the server's log names it.
 #[derive(Clone, Copy)]
-pub(super) enum Resource<'a> {
+pub(super) enum FailedResource<'a> {
     Topic(&'a str),
     Partition(&'a str, i32),
     Group(&'a str),
     TransactionalId(&'a str),
 }
 
-impl Display for Resource<'_> {
+impl Display for FailedResource<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Resource::Topic(name) => write!(f, "topic {name}"),
-            Resource::Partition(topic, index) => write!(f, "topic {topic}, partition {index}"),
-            Resource::Group(name) => write!(f, "group {name}"),
-            Resource::TransactionalId(id) => write!(f, "transactional id {id}"),
+            FailedResource::Topic(name) => write!(f, "topic {name}"),
+            FailedResource::Partition(topic, index) => {
+                write!(f, "topic {topic}, partition {index}")
+            }
+            FailedResource::Group(name) => write!(f, "group {name}"),
+            FailedResource::TransactionalId(id) => write!(f, "transactional id {id}"),
         }
     }
 }

@@ -35,7 +35,7 @@ use super::api::fetch::MAX_WAIT;
 use super::api::produce::{self, Accepted};
 use super::awaited_offsets::AwaitedOffsets;
 use super::broker::{Broker, Opened, method_name};
-use super::call::{Call, Client};
+use super::call::{Call, KafkaClientInfo};
 use super::client_codecs::ClientCodecs;
 use super::fetch_session::FetchSession;
 use super::frames::{BUFFER_BYTES, Frame, FrameReader, write_response};
@@ -104,7 +104,7 @@ struct InFlight {
     wants_response: bool,
 }
 
-struct Connection<'a, S> {
+struct KafkaConnection<'a, S> {
     stream: BufWriter<S>,
     frames: FrameReader<'a>,
     in_flight: VecDeque<InFlight>,
@@ -115,7 +115,7 @@ struct Connection<'a, S> {
     awaited_offsets: AwaitedOffsets,
     login: Login<'a>,
     broker: &'a Broker,
-    client: &'a Client,
+    client: &'a KafkaClientInfo,
     opened: Opened,
     slots: &'a SlotHolder,
     shutdown: Shutdown,
@@ -140,12 +140,12 @@ struct Connection<'a, S> {
 pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     stream: S,
     broker: &Broker,
-    client: &Client,
+    client: &KafkaClientInfo,
     slots: &SlotHolder,
     shutdown: Shutdown,
 ) {
     let opened = broker.open_connection();
-    let mut connection = Connection {
+    let mut connection = KafkaConnection {
         stream: BufWriter::new(stream),
         frames: FrameReader::new(&broker.request_budget, broker.config.body_read_timeout),
         in_flight: VecDeque::new(),
@@ -183,7 +183,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> KafkaConnection<'_, S> {
     async fn run(&mut self) -> End {
         let slots = self.slots;
         let broker = self.broker;
@@ -523,7 +523,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<'_, S> {
 /// and makes the client connect again, perhaps to another node.
 fn call<'a>(
     broker: &'a Broker,
-    (client, connection): (&'a Client, Opened),
+    (client, connection): (&'a KafkaClientInfo, Opened),
     login: &'a Login<'_>,
     header: &'a Header,
 ) -> Result<Call<'a>, End> {

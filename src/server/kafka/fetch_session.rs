@@ -13,7 +13,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use super::broker::Broker;
-use super::partition_read::Bounds;
+use super::partition_read::ReportedBounds;
 use crate::server::limits::byte_budget::Reservation;
 use crate::wire::kafka::error_code::{self as code, ErrorCode};
 use crate::wire::kafka::reader::Topics;
@@ -33,14 +33,14 @@ pub(super) struct FetchSession {
     id: i32,
     /// The epoch that the next incremental fetch must have.
     next_epoch: i32,
-    topics: BTreeMap<String, BTreeMap<i32, Entry>>,
+    topics: BTreeMap<String, BTreeMap<i32, SessionPartition>>,
     memory: Reservation,
 }
 
-struct Entry {
+struct SessionPartition {
     request: FetchPartition,
     /// The bounds that the client has last been sent. `None` at first, and after an error.
-    reported: Option<Bounds>,
+    reported: Option<ReportedBounds>,
 }
 
 impl FetchSession {
@@ -91,7 +91,7 @@ impl FetchSession {
             let entries = self.topics.entry(name.clone()).or_default();
             for &request in requests {
                 let entry = entries.entry(request.index);
-                entry.or_insert(Entry { request, reported: None }).request = request;
+                entry.or_insert(SessionPartition { request, reported: None }).request = request;
             }
         }
         for (name, indexes) in forgotten {
@@ -116,7 +116,7 @@ impl FetchSession {
     }
 
     fn all_partitions(&self) -> Topics<FetchPartition> {
-        let requests = |entries: &BTreeMap<i32, Entry>| -> Vec<FetchPartition> {
+        let requests = |entries: &BTreeMap<i32, SessionPartition>| -> Vec<FetchPartition> {
             entries.values().map(|entry| entry.request).collect()
         };
         self.topics.iter().map(|(name, entries)| (name.clone(), requests(entries))).collect()
@@ -124,7 +124,12 @@ impl FetchSession {
 
     /// Notes the bounds that a response has for a partition, or `None` for an error. Returns whether the client needs
     /// to be told. An error is repeated in each response, and the first response after it has the bounds again.
-    pub(super) fn note_bounds(&mut self, topic: &str, index: i32, bounds: Option<Bounds>) -> bool {
+    pub(super) fn note_bounds(
+        &mut self,
+        topic: &str,
+        index: i32,
+        bounds: Option<ReportedBounds>,
+    ) -> bool {
         let entry = self.topics.get_mut(topic).and_then(|entries| entries.get_mut(&index));
         let Some(entry) = entry else { return true };
         let reported = std::mem::replace(&mut entry.reported, bounds);

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::time::Instant;
 
 use super::broker::PROTOCOL;
-use super::call::Client;
+use super::call::KafkaClientInfo;
 use super::security::SecurityProtocol;
 use crate::security::syntax::credential::ScramHash;
 use crate::security::syntax::scram::OTHER_IDENTITY;
@@ -74,7 +74,7 @@ pub(super) struct Login<'a> {
 impl<'a> Login<'a> {
     pub(super) fn new(
         admission: &'a Admission,
-        client: &'a Client,
+        client: &'a KafkaClientInfo,
         timeout: Duration,
     ) -> Login<'a> {
         let deadline = Instant::now() + timeout.min(FOREVER);

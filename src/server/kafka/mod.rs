@@ -58,6 +58,6 @@ mod watched;
 
 pub(super) use broker::Broker;
 pub(crate) use broker::{Endpoint, GroupSettings, KafkaConfig, TopicDefaults};
-pub(super) use call::Client;
+pub(super) use call::KafkaClientInfo;
 pub(super) use connection::serve;
 pub(crate) use security::SecurityProtocol;

@@ -6,7 +6,7 @@
 //! larger without compression than the consumer's limits, so it never exceeds what the client is willing to decompress.
 
 use crate::log::{BatchCodec, LogError, Offset, RunEnd, Scan, ScanItem, StoredBatch};
-use crate::service::{Arrival, ColdAttempt, LogHandle, ScanLimits, ServiceError};
+use crate::service::{ColdAttempt, LogHandle, PendingDownload, ScanLimits, ServiceError};
 use crate::wire::kafka::fetched::{BatchOptions, BatchWriter, Batches, plain_bytes, wire_bytes};
 
 /// After this many stored batches in a row, a scan tries to read the next ones in place. A try takes two dozen reads,
@@ -50,29 +50,33 @@ pub(super) struct Fetched {
     /// The size of the record or stored batch at `next`, if it was found not to fit. Otherwise 0.
     pub(super) left_out_bytes: usize,
     /// Set if the records at `next` are being downloaded from the bucket.
-    pub(super) download: Option<Arrival>,
+    pub(super) download: Option<PendingDownload>,
 }
 
 /// The offsets of a log that a response reports.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Bounds {
+pub(super) struct ReportedBounds {
     pub(super) log_start: Offset,
     pub(super) stable: Offset,
     /// The offset of the next append, which Kafka calls the high watermark.
     pub(super) end: Offset,
 }
 
-impl Bounds {
-    pub(super) fn of(log: &LogHandle) -> Bounds {
+impl ReportedBounds {
+    pub(super) fn of(log: &LogHandle) -> ReportedBounds {
         // The end is read first, so that a concurrent append doesn't look like an open transaction.
         let end = log.append_offset();
         let readable = log.readable();
-        Bounds { log_start: readable.start, stable: readable.end, end: end.max(readable.end) }
+        ReportedBounds {
+            log_start: readable.start,
+            stable: readable.end,
+            end: end.max(readable.end),
+        }
     }
 }
 
 /// The bounds of a partition's log, and its records in a response.
-pub(super) type Found = (Bounds, Fetched);
+pub(super) type Found = (ReportedBounds, Fetched);
 
 impl Fetched {
     pub(super) fn nothing(next: Offset) -> Fetched {

@@ -42,11 +42,11 @@ pub(super) struct CompressedBatch {
 
 /// The topics that have got batches with another codec than their stored one, by the id of their partition 0.
 #[derive(Debug, Default)]
-struct Candidates(BTreeMap<LogId, Candidate>);
+struct Candidates(BTreeMap<LogId, CodecCandidate>);
 
 /// A codec that a topic may get.
 #[derive(Clone, Debug)]
-struct Candidate {
+struct CodecCandidate {
     topic: FollowingTopic,
     codec: BatchCodec,
     since: Instant,
@@ -87,7 +87,7 @@ impl Candidates {
         let is_due = topic.stored.is_none() || now - since >= SWITCH_TIME;
         let waiting = earlier.filter(|earlier| earlier.is_due);
         let becomes_due = is_due && waiting.is_none();
-        self.0.insert(topic.id, waiting.unwrap_or(Candidate { topic, codec, since, is_due }));
+        self.0.insert(topic.id, waiting.unwrap_or(CodecCandidate { topic, codec, since, is_due }));
         becomes_due
     }
 }
@@ -145,7 +145,7 @@ impl ProducerCodecs {
     }
 
     /// Forgets the topics that were deleted or changed, and returns the candidates that are due.
-    fn due(&self) -> Vec<Candidate> {
+    fn due(&self) -> Vec<CodecCandidate> {
         let catalog = self.catalog();
         let mut candidates = self.candidates.lock();
         if let Some(catalog) = catalog {
@@ -154,7 +154,10 @@ impl ProducerCodecs {
         candidates.0.values().filter(|candidate| candidate.is_due).cloned().collect()
     }
 
-    async fn store(&self, Candidate { topic, codec, .. }: &Candidate) -> Result<(), ServiceError> {
+    async fn store(
+        &self,
+        CodecCandidate { topic, codec, .. }: &CodecCandidate,
+    ) -> Result<(), ServiceError> {
         if self.catalog().is_none_or(|catalog| topic.is_unchanged_in(&catalog)) {
             let settings = SettingsChange::default();
             let action = TopicAction::Configure { n_partitions: None, settings };

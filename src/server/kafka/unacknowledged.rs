@@ -28,16 +28,16 @@ pub(super) struct BatchId {
 #[derive(Debug, Default)]
 pub(super) struct Unacknowledged {
     hasher: RandomState,
-    state: Mutex<State>,
+    state: Mutex<UnacknowledgedState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct UnacknowledgedState {
     batches: BTreeSet<BatchId>,
     n_failures: usize,
 }
 
-impl State {
+impl UnacknowledgedState {
     fn remove(&mut self, stream: u64, sequences: RangeInclusive<i32>) {
         let id = |sequence: &i32| BatchId { stream, sequence: *sequence };
         let ids = id(sequences.start())..=id(sequences.end());

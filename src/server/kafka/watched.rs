@@ -40,7 +40,7 @@ type Waiter = BoxFuture<'static, Result<usize, ServiceError>>;
 pub(super) struct Watched {
     /// The index of each entry, by topic and partition.
     numbers: HashMap<String, HashMap<i32, usize>>,
-    entries: Vec<Entry>,
+    entries: Vec<WatchedEntry>,
     waiters: FuturesUnordered<Waiter>,
     /// The catalog against which the entries were last checked.
     catalog: Weak<Catalog>,
@@ -49,7 +49,7 @@ pub(super) struct Watched {
     pub(super) order: ReadOrder,
 }
 
-struct Entry {
+struct WatchedEntry {
     log: LogHandle,
     /// The offset that the entry's waiter waits for, if there is a waiter. It may stem from an earlier fetch. The log
     /// has already reached this offset, so a fetch that wants a lower one needn't wait.
@@ -101,7 +101,7 @@ impl Watched {
     fn insert(&mut self, topic: &str, index: i32, log: LogHandle) -> WatchedLog {
         let numbers = self.numbers.entry(topic.to_owned()).or_default();
         let number = *numbers.entry(index).or_insert_with(|| {
-            self.entries.push(Entry { log, armed: None, wanted: None });
+            self.entries.push(WatchedEntry { log, armed: None, wanted: None });
             self.entries.len() - 1
         });
         (number, self.entries[number].log.clone())

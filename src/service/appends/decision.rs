@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use crate::log::producers::{self, Claim, Content, ProducerTable};
+use crate::log::producers::{self, BatchContent, Claim, ProducerTable};
 use crate::log::{
     INDEX_ENTRY_BYTES, LogError, MAX_CREATED_BYTES, Numbers, Offset, Origin, ProducerError,
     StorableRecords, TransactionError,
@@ -41,9 +41,11 @@ impl Records {
         }
     }
 
-    fn content(&self) -> Content {
+    fn content(&self) -> BatchContent {
         match self {
-            Records::Separate(batch) => Content::of(batch.records.iter().map(NewRecord::borrowed)),
+            Records::Separate(batch) => {
+                BatchContent::of(batch.records.iter().map(NewRecord::borrowed))
+            }
             Records::Storable(records) => records.content(),
         }
     }
@@ -71,7 +73,7 @@ pub(crate) struct Append {
     pub(crate) records: Records,
     pub(crate) size: BatchSize,
     /// The claim of an idempotent producer, and the fingerprint of the records.
-    pub(crate) producer: Option<(Claim, Content)>,
+    pub(crate) producer: Option<(Claim, BatchContent)>,
     /// Replaces the log's `max_record_bytes`. It must not exceed the server's.
     pub(crate) record_limit: Option<u64>,
     /// Whether a record may name its own time, which the log keeps in a header if it has to raise the timestamp.

@@ -26,12 +26,12 @@ pub(crate) struct Actor {
 }
 
 /// A change that has been requested. If this is dropped with its event, the outcome isn't known.
-struct Pending<'a> {
+struct PendingChange<'a> {
     actor: &'a Actor,
     event: Option<Event>,
 }
 
-impl Drop for Pending<'_> {
+impl Drop for PendingChange<'_> {
     fn drop(&mut self) {
         if let Some(event) = &self.event {
             self.actor.write("it is unknown whether ", event);
@@ -96,7 +96,8 @@ impl Actor {
         change: &AccessChange,
         commit: impl Future<Output = Result<Vec<AccessOutcome>, ServiceError>>,
     ) -> Result<Vec<AccessOutcome>, ServiceError> {
-        let mut pending = Pending { actor: self, event: Some(Event::access_requested(change)) };
+        let mut pending =
+            PendingChange { actor: self, event: Some(Event::access_requested(change)) };
         let result = commit.await;
         if !result.as_ref().is_err_and(may_have_changed) {
             pending.event = None;
@@ -113,7 +114,7 @@ impl Actor {
         change: impl Future<Output = Result<T, ServiceError>>,
         add_result: impl FnOnce(&mut Event, &T),
     ) -> Result<T, ServiceError> {
-        let mut pending = Pending { actor: self, event };
+        let mut pending = PendingChange { actor: self, event };
         let result = change.await;
         if !result.as_ref().is_err_and(may_have_changed)
             && let Some(mut event) = pending.event.take()

@@ -16,7 +16,7 @@ use super::context::Context;
 use super::pressure::{self, EarlyPacks};
 use crate::error::StableCode;
 use crate::log::copies::backup::cut::Decided;
-use crate::log::copies::bucket::{BucketCopy, Key, Manifest, ManifestLog};
+use crate::log::copies::bucket::{BucketCopy, Manifest, ManifestLog, ObjectKey};
 use crate::log::{
     Catalog, Change, LogEntry, LogError, LogId, LogName, Offset, Outcomes, PackLayout, SegmentInfo,
     StoredFeature,
@@ -69,7 +69,7 @@ pub(super) struct CutLog {
     /// The outcomes of all records from `start` to `end`. Later ones might lack the aborts of removed records.
     pub(super) outcomes: Option<Outcomes>,
     pub(super) segments: Arc<[SegmentInfo]>,
-    pub(super) lost_packs: BTreeSet<Key>,
+    pub(super) lost_packs: BTreeSet<ObjectKey>,
     pub(super) packs_early: bool,
     /// The layout of new packs. It follows the cut's catalog, which thus tells a restore what the packs may have.
     pub(super) layout: PackLayout,

@@ -1,5 +1,5 @@
-//! Finds evicted records in the bucket. Nothing here waits: whoever needs a download gets its [`Arrival`], and tries
-//! again afterwards.
+//! Finds evicted records in the bucket. Nothing here waits: whoever needs a download gets its [`PendingDownload`], and
+//! tries again afterwards.
 //!
 //! Invariant: only the log start offset decides that an offset is out of range. A consumer would skip records if a
 //! missing manifest or pack were reported in that way.
@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::served::ServedBucket;
-use crate::bucket::{Arrival, PieceFile};
+use crate::bucket::{PendingDownload, PieceFile};
 use crate::log::copies::bucket::{BucketCopy, Manifest, StoredPack};
 use crate::log::{Catalog, LogError, LogId, LogName, ObjectId, Offset};
 use crate::text::words::offset_range;
@@ -17,7 +17,7 @@ use crate::text::words::offset_range;
 #[derive(Debug)]
 pub(crate) enum Attempt<T> {
     Done(T),
-    Waiting(Arrival),
+    Waiting(PendingDownload),
 }
 
 /// The evicted records of a log, at one moment.
@@ -96,7 +96,7 @@ impl Evicted {
     }
 
     /// Begins to load the confirmed manifest, unless that one or a newer one is in memory.
-    pub(in crate::service) fn reload(&self) -> Result<Option<Arrival>, LogError> {
+    pub(in crate::service) fn reload(&self) -> Result<Option<PendingDownload>, LogError> {
         let manifests = &self.served()?.manifests;
         let is_newer =
             |id: &ObjectId| self.loaded.as_ref().is_none_or(|loaded| loaded.id.cycle < id.cycle);

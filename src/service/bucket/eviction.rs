@@ -52,7 +52,7 @@ pub(super) struct Evictor {
 
 /// A segment that the bucket has.
 #[derive(Debug)]
-struct Candidate {
+struct EvictionCandidate {
     log: LogRef,
     /// The log's first local offset. All records from there on leave the disk with this segment.
     first_local: Offset,
@@ -279,7 +279,7 @@ fn seal_and_list(
     limits: &Ends,
     local_age: Duration,
     known: &Times,
-) -> Result<(Vec<Candidate>, Times), LogError> {
+) -> Result<(Vec<EvictionCandidate>, Times), LogError> {
     let mut candidates = Vec::new();
     let mut times = Times::new();
     for entry in table.catalog()?.logs().filter(|entry| !entry.may_be_compacted()) {
@@ -325,13 +325,13 @@ fn candidates_in(
     log: &dyn ServedLog,
     limit: Offset,
     time_at: &mut dyn FnMut(Offset) -> Result<u64, LogError>,
-) -> Result<Vec<Candidate>, LogError> {
+) -> Result<Vec<EvictionCandidate>, LogError> {
     let mut sealed = log.segments();
     sealed.pop();
     let packed = sealed.iter().take_while(|segment| segment.next_offset <= limit);
     let candidate = |segment: &SegmentInfo| {
         let newest_us = time_at(Offset(segment.next_offset.0.saturating_sub(1)))?;
-        Ok(Candidate {
+        Ok(EvictionCandidate {
             log: (entry.name.clone(), entry.id),
             first_local: log.first_local(),
             end: segment.next_offset,

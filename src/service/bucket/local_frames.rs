@@ -16,7 +16,7 @@ use crate::text::time::now_us;
 
 /// What the writer has to know about a log before it uploads anything.
 #[derive(Debug)]
-pub(super) struct Survey {
+pub(super) struct UploadSurvey {
     pub(super) start: Offset,
     pub(super) first_local: Offset,
     /// The offsets that the disk has lost, if the copy has some of them. Like evicted ones, they lie between `start`
@@ -50,7 +50,7 @@ impl Copied {
 
 /// The pack that is to be built.
 #[derive(Debug)]
-pub(super) struct Plan {
+pub(super) struct PlannedPack {
     /// The offsets that are read from the disk, as far as they fit.
     pub(super) offsets: Range<Offset>,
     pub(super) max_bytes: u64,
@@ -94,7 +94,7 @@ pub(super) fn survey(
     entry: &LogEntry,
     copied: Copied,
     end: Offset,
-) -> Result<Survey, LogError> {
+) -> Result<UploadSurvey, LogError> {
     let log = table.log(entry)?;
     let Copied { start: copied_from, packed_to, end: copied, last_tag: tag } = copied;
     let survey = with_records(&*log, |records| {
@@ -112,7 +112,7 @@ pub(super) fn survey(
         }
 
         let unpacked_bytes = records.frame_bytes(packed_to.max(first_local)..end)?;
-        Ok(Survey {
+        Ok(UploadSurvey {
             start: first_local,
             first_local,
             lost: None,
@@ -126,9 +126,9 @@ pub(super) fn survey(
     let is_copied = |lost: &Range<Offset>| lost.start.max(copied_from) < lost.end.min(copied);
     Ok(match log.lost_start() {
         Some(lost) if lost.end == start && is_copied(&lost) => {
-            Survey { start: lost.start, lost: Some(lost), ..survey }
+            UploadSurvey { start: lost.start, lost: Some(lost), ..survey }
         }
-        _ => Survey { start, ..survey },
+        _ => UploadSurvey { start, ..survey },
     })
 }
 
@@ -137,7 +137,7 @@ pub(super) fn build(
     table: &dyn LogTable,
     entry: &LogEntry,
     layout: PackLayout,
-    plan: &Plan,
+    plan: &PlannedPack,
 ) -> Result<Option<Built>, LogError> {
     let log = table.log(entry)?;
     let mut pack = PackBuilder::new(plan.base, layout, now_us());
@@ -193,10 +193,16 @@ fn admit(frames: Frames, pack: &PackBuilder, replacing: Option<Replacing>) -> Op
     (!is_stale && (pack.is_empty() || frames.compacted_to == pack.compacted_to())).then_some(frames)
 }
 
-impl Plan {
+impl PlannedPack {
     /// A pack of the records after a copy's packs, or after all its records.
-    pub(super) const fn of(offsets: Range<Offset>, max_bytes: u64) -> Plan {
-        Plan { absorbed: Vec::new(), base: offsets.start, offsets, max_bytes, replacing: None }
+    pub(super) const fn of(offsets: Range<Offset>, max_bytes: u64) -> PlannedPack {
+        PlannedPack {
+            absorbed: Vec::new(),
+            base: offsets.start,
+            offsets,
+            max_bytes,
+            replacing: None,
+        }
     }
 }
 
@@ -204,7 +210,7 @@ impl Plan {
 pub(super) fn check_local(
     log: &LogName,
     copy: &BucketCopy,
-    survey: &Survey,
+    survey: &UploadSurvey,
 ) -> Result<(), LogError> {
     if let Some(lost) = &survey.lost {
         return if copy.end >= lost.end { Ok(()) } else { Err(lost_start_error(log, lost)) };

@@ -7,22 +7,22 @@ use std::ops::Range;
 
 use super::cut::Cut;
 use crate::bucket::Bucket;
-use crate::log::copies::bucket::{Key, Manifest};
+use crate::log::copies::bucket::{Manifest, ObjectKey};
 use crate::log::{LogError, LogId, Offset};
 
 #[derive(Debug, Default)]
 pub(super) struct Losses {
     /// The objects that are missing, or have another size.
-    missing: BTreeSet<Key>,
+    missing: BTreeSet<ObjectKey>,
     /// The packs whose check has failed. A store that has lost an object's data may still list it.
-    unreadable: BTreeSet<Key>,
+    unreadable: BTreeSet<ObjectKey>,
 }
 
 /// Why a pack can't be relied on.
 #[derive(Debug)]
 pub(super) enum PackFault {
-    Missing(Key),
-    Unreadable(Key, LogError),
+    Missing(ObjectKey),
+    Unreadable(ObjectKey, LogError),
 }
 
 /// Checks the packs that have these offsets of a log. It stops at a failed request, which may have taken long.
@@ -51,8 +51,8 @@ pub(super) async fn check_packs(
     faults
 }
 
-const fn log_of(key: &Key) -> Option<LogId> {
-    if let Key::Pack { log, .. } = key { Some(*log) } else { None }
+const fn log_of(key: &ObjectKey) -> Option<LogId> {
+    if let ObjectKey::Pack { log, .. } = key { Some(*log) } else { None }
 }
 
 impl Losses {
@@ -61,7 +61,7 @@ impl Losses {
     }
 
     /// Replaces the missing objects by those of a listing, since an operator may have brought some back.
-    pub(super) fn note_listing(&mut self, missing: Vec<Key>) {
+    pub(super) fn note_listing(&mut self, missing: Vec<ObjectKey>) {
         self.missing = BTreeSet::from_iter(missing);
     }
 

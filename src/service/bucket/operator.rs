@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout};
 
 use super::served::{BucketAction, Goal, Request, ServedBucket};
 use super::upload::Work;
-use super::writer::Writer;
+use super::writer::BucketWriter;
 use crate::bucket::preview_takeover;
 use crate::error::StableCode;
 use crate::log::{BucketState, Change, LogEntry, LogError, LogId, Offset};
@@ -241,7 +241,7 @@ impl Drop for BucketTask {
 }
 
 async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver<Request>) {
-    let mut writer: Option<Writer<'_>> = None;
+    let mut writer: Option<BucketWriter<'_>> = None;
     let mut due = Instant::now();
     let mut n_failures = 0;
     let mut request: Option<Request> = None;
@@ -250,7 +250,7 @@ async fn run(logs: Logs, served: Arc<ServedBucket>, mut requests: mpsc::Receiver
         if writer.as_ref().map(|writer| writer.context.term) != term {
             // The old writer has to go first, since it resets the shared state when it does.
             drop(writer.take());
-            writer = term.map(|term| Writer::new(&logs, &served, term));
+            writer = term.map(|term| BucketWriter::new(&logs, &served, term));
             due = Instant::now();
         }
 

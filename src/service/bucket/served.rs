@@ -74,7 +74,7 @@ pub(crate) struct ServedBucket {
     pub(crate) manifests: Arc<ManifestCache>,
     pub(super) pieces: Arc<PieceCache>,
     /// `None` unless this server leads.
-    pub(super) progress: Mutex<Option<Progress>>,
+    pub(super) progress: Mutex<Option<BucketProgress>>,
     /// Held during a cycle, which would overwrite any other change of the catalog's state of the bucket.
     pub(super) cycling: tokio::sync::Mutex<()>,
     /// Set once the writer's task runs.
@@ -86,7 +86,7 @@ pub(crate) struct ServedBucket {
 
 /// What the writer knows about the backup.
 #[derive(Debug, Default)]
-pub(super) struct Progress {
+pub(super) struct BucketProgress {
     /// The status without its age.
     pub(super) status: BucketStatus,
     /// The last time at which the bucket was known to have everything, in Unix microseconds. A new writer knows none
@@ -134,7 +134,7 @@ impl ServedBucket {
     /// The writer's status; `None` unless this server leads.
     pub(super) fn status(&self) -> Option<BucketStatus> {
         let progress = self.progress.lock();
-        let Progress { status, current_at_us, has_changes } = progress.as_ref()?;
+        let BucketProgress { status, current_at_us, has_changes } = progress.as_ref()?;
         let age_seconds = match current_at_us {
             None => BucketStatus::UNKNOWN_AGE,
             Some(time_us) if *has_changes => now_us().saturating_sub(*time_us) / 1_000_000,

@@ -14,11 +14,11 @@ use super::context::Context;
 use super::cut::{Cut, CutLog};
 use super::evicted::lost_start_error;
 use super::increments::Increments;
-use super::local_frames::{self, Built, Copied, Plan, Replacing, Survey};
+use super::local_frames::{self, Built, Copied, PlannedPack, Replacing, UploadSurvey};
 use super::served::ServedBucket;
 use crate::error::StableCode;
 use crate::log::copies::bucket::{
-    BucketCopy, Increment, Key, Manifest, ManifestLog, StoredIncrement, StoredPack, Unpacked,
+    BucketCopy, Increment, Manifest, ManifestLog, ObjectKey, StoredIncrement, StoredPack, Unpacked,
 };
 use crate::log::{
     LogError, LogId, LogName, ONLY_GAPS, ObjectId, Offset, max_segment_age, max_segment_bytes,
@@ -167,7 +167,7 @@ impl<'a> Upload<'a> {
         &mut self,
         log: &CutLog,
         stored: &mut ManifestLog,
-        survey: &Survey,
+        survey: &UploadSurvey,
     ) -> Result<Work, ServiceError> {
         let repairs = self.repair_pack(log, stored, survey).await?;
 
@@ -217,7 +217,7 @@ impl<'a> Upload<'a> {
         &self,
         log: &CutLog,
         stored: &mut ManifestLog,
-        survey: &Survey,
+        survey: &UploadSurvey,
     ) -> Result<Work, ServiceError> {
         let copy = &mut stored.copy;
         let Some(index) = log.pack_to_repair(copy, survey.first_local) else {
@@ -243,7 +243,7 @@ impl<'a> Upload<'a> {
         index: usize,
     ) -> Result<Extension, ServiceError> {
         let lost = copy.packs[index];
-        let plan = Plan::of(lost.info.base.max(copy.start)..lost.info.end, u64::MAX);
+        let plan = PlannedPack::of(lost.info.base.max(copy.start)..lost.info.end, u64::MAX);
         let built = self.build(log, plan).await?;
         // The pack is short only if the log was compacted since the survey, which the next cut sees.
         let Some(built) = built.filter(|it| it.info.end == lost.info.end) else {
@@ -256,7 +256,7 @@ impl<'a> Upload<'a> {
         Ok(Extension::Added)
     }
 
-    async fn build(&self, log: &CutLog, plan: Plan) -> Result<Option<Built>, ServiceError> {
+    async fn build(&self, log: &CutLog, plan: PlannedPack) -> Result<Option<Built>, ServiceError> {
         let entry = log.entry.clone();
         let layout = log.layout;
         self.logs.with_table(move |table| local_frames::build(table, &entry, layout, &plan)).await
@@ -287,7 +287,7 @@ impl<'a> Upload<'a> {
         &self,
         log: &CutLog,
         copy: &mut BucketCopy,
-        survey: &Survey,
+        survey: &UploadSurvey,
     ) -> Result<Extension, ServiceError> {
         // A gap gets a pack of its own, by which retention, the counts of records and a restore recognize it.
         let start = copy.packed_to();
@@ -298,7 +298,7 @@ impl<'a> Upload<'a> {
                 self.absorbed(log, copy, survey.unpacked_bytes),
             ),
         };
-        let mut plan = Plan::of(start..end.min(log.end), self.pack_bytes(log));
+        let mut plan = PlannedPack::of(start..end.min(log.end), self.pack_bytes(log));
         // The indexes of the packs that may be damaged.
         let mut suspects = Vec::new();
         for older in absorbed.iter().rev() {
@@ -321,7 +321,7 @@ impl<'a> Upload<'a> {
             Err(error) if n_absorbed > 0 => {
                 tracing::warn!(%error, "packs aren't merged, since their records can't be read");
                 suspects.extend(copy.packs.len() - n_absorbed..copy.packs.len());
-                self.build(log, Plan::of(offsets, self.pack_bytes(log))).await?
+                self.build(log, PlannedPack::of(offsets, self.pack_bytes(log))).await?
             }
             built => built?,
         };
@@ -380,7 +380,7 @@ impl<'a> Upload<'a> {
         log: &CutLog,
         copy: &mut BucketCopy,
     ) -> Result<Extension, ServiceError> {
-        let plan = Plan::of(copy.end..log.end, self.increment_room);
+        let plan = PlannedPack::of(copy.end..log.end, self.increment_room);
         let Some(built) = self.build(log, plan).await? else { return Ok(Extension::Blocked) };
         let has_all = built.info.end == log.end;
         self.increment_room =
@@ -402,7 +402,7 @@ impl<'a> Upload<'a> {
             .note(id, self.increment.packs.iter().map(|(log, info, _)| (*log, *info)).collect());
         let bytes = mem::take(&mut self.increment).encode(id)?;
         self.manifest.increments.push(StoredIncrement { id, n_bytes: bytes.len() as u64 });
-        self.served.bucket.put(Key::Increment(id), bytes).await
+        self.served.bucket.put(ObjectKey::Increment(id), bytes).await
     }
 
     /// Uploads the next pack of a compacted log's new copy.
@@ -410,15 +410,17 @@ impl<'a> Upload<'a> {
         &self,
         log: &CutLog,
         stored: &mut ManifestLog,
-        survey: &Survey,
+        survey: &UploadSurvey,
     ) -> Result<Work, ServiceError> {
         let new = stored.replacement.get_or_insert_with(|| new_copy(survey));
         if new.end >= log.end {
             return Ok(Work::Done);
         }
         let replacing = Some(Replacing { clean_to: new.clean_to });
-        let plan =
-            Plan { replacing, ..Plan::of(new.end..log.end, self.served.settings.pack_bytes) };
+        let plan = PlannedPack {
+            replacing,
+            ..PlannedPack::of(new.end..log.end, self.served.settings.pack_bytes)
+        };
         match self.build(log, plan).await? {
             Some(built) => {
                 let clean_to = new.clean_to.into_iter().chain(built.clean_to).min();
@@ -474,7 +476,7 @@ impl<'a> Upload<'a> {
 }
 
 /// The beginning of a compacted log's new copy.
-fn new_copy(survey: &Survey) -> BucketCopy {
+fn new_copy(survey: &UploadSurvey) -> BucketCopy {
     BucketCopy { compacted_to: survey.compacted_to, ..BucketCopy::at(survey.start) }
 }
 

@@ -12,11 +12,11 @@ use super::fencing::{Admission, Base};
 use super::increments::Increments;
 use super::losses::Losses;
 use super::pressure::{self, EarlyPacks};
-use super::served::{Goal, Progress, ServedBucket};
+use super::served::{BucketProgress, Goal, ServedBucket};
 use super::upload::{Upload, Work};
 use crate::bucket::{Bucket, find_missing, sweep};
 use crate::log::LogError;
-use crate::log::copies::bucket::{Committed, Key, Manifest, Root, Save};
+use crate::log::copies::bucket::{Committed, Manifest, ObjectKey, Root, Save};
 use crate::service::{Logs, ServiceError};
 use crate::text::bucket_status::BucketStatus;
 use crate::text::time::{display_time, now_us};
@@ -25,7 +25,7 @@ use crate::text::time::{display_time, now_us};
 const MAX_ABANDONED_CUTS: u32 = 5;
 
 /// The state of a writer between its cycles.
-pub(super) struct Writer<'a> {
+pub(super) struct BucketWriter<'a> {
     pub(super) context: Context<'a>,
     /// The unfinished cut.
     cut: Option<Cut>,
@@ -46,9 +46,9 @@ pub(super) struct Writer<'a> {
     reporter: Reporter<'a>,
 }
 
-impl<'a> Writer<'a> {
-    pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket, term: u64) -> Writer<'a> {
-        Writer {
+impl<'a> BucketWriter<'a> {
+    pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket, term: u64) -> BucketWriter<'a> {
+        BucketWriter {
             context: Context { logs, served, term },
             cut: None,
             n_abandoned: 0,
@@ -161,7 +161,7 @@ impl<'a> Writer<'a> {
         let manifest = Arc::new(upload.run(&mut cut, &mut self.increments).await?);
 
         // 4. Upload the manifest.
-        context.served.bucket.put(Key::Manifest(manifest.id), manifest.encode()?).await?;
+        context.served.bucket.put(ObjectKey::Manifest(manifest.id), manifest.encode()?).await?;
 
         // 5. Add the manifest's name to the catalog.
         base.record_attempt(context, &manifest).await?;
@@ -281,7 +281,7 @@ impl<'a> Writer<'a> {
         let bucket = &self.context.served.bucket;
         let listing = self.sweeper.note_lost_objects(bucket, manifest, &mut self.losses).await;
         self.evict(manifest).await?;
-        if listing == Listing::Succeeded {
+        if listing == ObjectListing::Succeeded {
             self.sweeper.sweep(bucket, root, manifest).await;
         }
         Ok(())
@@ -296,7 +296,7 @@ impl<'a> Writer<'a> {
     }
 }
 
-impl Drop for Writer<'_> {
+impl Drop for BucketWriter<'_> {
     fn drop(&mut self) {
         self.context.served.pause_compaction(false);
     }
@@ -386,11 +386,12 @@ impl<'a> Reporter<'a> {
         let evicts = served.settings.local_age.is_some();
         let status =
             BucketStatus { url: served.bucket.url.clone(), evicts, ..BucketStatus::default() };
-        *served.progress.lock() = Some(Progress { status, current_at_us: None, has_changes: true });
+        *served.progress.lock() =
+            Some(BucketProgress { status, current_at_us: None, has_changes: true });
         Reporter { served, cycle_problem: None, log_problems: Vec::new() }
     }
 
-    pub(super) fn publish(&self, change: impl FnOnce(&mut Progress)) {
+    pub(super) fn publish(&self, change: impl FnOnce(&mut BucketProgress)) {
         self.served.progress.lock().as_mut().map(change);
     }
 
@@ -426,7 +427,7 @@ impl<'a> Reporter<'a> {
     }
 
     pub(super) fn note_commit(&self, root: &Root, manifest: &Manifest, cut: &Cut) {
-        self.publish(|Progress { status, .. }| {
+        self.publish(|BucketProgress { status, .. }| {
             status.cycle = manifest.id.cycle;
             status.cut_time = root.newest_state().map(|state| display_time(state.cut_us));
             status.stored_bytes = manifest.objects().map(|(_, n_bytes)| n_bytes).sum();
@@ -505,7 +506,7 @@ pub(super) struct Sweeper {
 
 /// Whether the bucket's objects could be listed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Listing {
+pub(super) enum ObjectListing {
     Succeeded,
     Failed,
 }
@@ -521,14 +522,14 @@ impl Sweeper {
         bucket: &Bucket,
         manifest: &Manifest,
         losses: &mut Losses,
-    ) -> Listing {
+    ) -> ObjectListing {
         self.problems.clear();
         let missing = match find_missing(bucket, manifest).await {
             Ok(missing) => missing,
             Err(error) => {
                 self.note(format!("the backup can't be checked for lost objects: {error}"));
                 self.due = Some(Instant::now() + LISTING_RETRY);
-                return Listing::Failed;
+                return ObjectListing::Failed;
             }
         };
         self.has_listed = true;
@@ -536,7 +537,7 @@ impl Sweeper {
         if let Some(problem) = losses.problem(&bucket.url) {
             tracing::error!("{problem}");
         }
-        Listing::Succeeded
+        ObjectListing::Succeeded
     }
 
     /// Deletes what no manifest needs. A failure only costs space, so it doesn't fail the cycle.

@@ -49,7 +49,7 @@ pub(super) struct Situation {
 pub(super) type LowerLimit<'a> = &'a mut dyn FnMut(Offset) -> Result<Offset, LogError>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum PackerStep {
     Wait,
     Seal,
     /// Seals the active segment for a compaction. The log's current end becomes the limit of the pass, which runs after
@@ -126,35 +126,35 @@ impl Schedule {
         policy: Policy,
         situation: Situation,
         lower_limit: LowerLimit<'_>,
-    ) -> Result<Step, LogError> {
+    ) -> Result<PackerStep, LogError> {
         if policy.compact {
             if let Some((limit, at)) = self.seal {
                 // No separate pass for compression runs during the delay, because the compacting pass also compresses.
                 let is_due = situation.lacks_space || situation.now - at >= policy.delay;
                 return Ok(if is_due {
-                    Step::Pass { compact_before: Some(limit) }
+                    PackerStep::Pass { compact_before: Some(limit) }
                 } else {
-                    Step::Wait
+                    PackerStep::Wait
                 });
             }
             if let Some(limit) = self.unreached_limit
                 && lower_limit(limit)? >= limit
             {
-                return Ok(Step::Pass { compact_before: Some(limit) });
+                return Ok(PackerStep::Pass { compact_before: Some(limit) });
             }
             if self.is_compaction_due(policy, situation, lower_limit)? {
-                return Ok(Step::SealForCompaction);
+                return Ok(PackerStep::SealForCompaction);
             }
         }
 
         Ok(if !policy.compress {
-            Step::Wait
+            PackerStep::Wait
         } else if self.status.uncompressed_bytes > 0 && self.is_rested(situation.now) {
-            Step::Pass { compact_before: None }
+            PackerStep::Pass { compact_before: None }
         } else if self.is_seal_due(situation.now) {
-            Step::Seal
+            PackerStep::Seal
         } else {
-            Step::Wait
+            PackerStep::Wait
         })
     }
 

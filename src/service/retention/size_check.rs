@@ -6,7 +6,7 @@ use crate::log::{
     Baseline, LogEntry, LogError, Offset, SegmentInfo, SegmentSize, SizeLimitStatus, Waiting,
 };
 use crate::retention::legacy::{Legacy, follow_limit};
-use crate::retention::size::{Pending, SizeRule};
+use crate::retention::size::{PendingSegments, SizeRule};
 use crate::service::backend::{LogTable, ServedLog};
 use crate::service::bucket::retention::WholeLog;
 use crate::service::packer::{KeepFrom, lacks_space};
@@ -28,7 +28,7 @@ pub(super) struct LimitedLog<'a> {
 #[derive(Default)]
 pub(super) struct SizeCheck {
     /// The last result for a packed log, since finding it may read the files of a closed log.
-    last: Option<(Inputs, Verdict)>,
+    last: Option<(Inputs, SizeVerdict)>,
     compaction: KeepFrom,
     has_warned_of_legacy: bool,
     /// The size of the backlog that was last reported, or 0.
@@ -46,7 +46,7 @@ struct Inputs {
 }
 
 #[derive(Clone, Copy, Default)]
-struct Verdict {
+struct SizeVerdict {
     keep_from: Offset,
     /// The size of the backlog if it is to be reported, and otherwise 0.
     backlog_bytes: u64,
@@ -93,7 +93,7 @@ pub(in crate::service) fn size_limit_status(
 
 /// Whether a log simply counts its files, so that they needn't be read.
 fn is_plain(rule: &SizeRule, segments: &[SegmentInfo]) -> bool {
-    rule.pending == Pending::default() && !segments.iter().any(SegmentInfo::may_be_pack)
+    rule.pending == PendingSegments::default() && !segments.iter().any(SegmentInfo::may_be_pack)
 }
 
 impl LimitedLog<'_> {
@@ -123,16 +123,20 @@ impl SizeCheck {
         verdict.keep_from
     }
 
-    fn check(&mut self, limited: LimitedLog<'_>, mut rule: SizeRule) -> Result<Verdict, LogError> {
+    fn check(
+        &mut self,
+        limited: LimitedLog<'_>,
+        mut rule: SizeRule,
+    ) -> Result<SizeVerdict, LogError> {
         let LimitedLog { table, entry, log, whole, .. } = limited;
         let segments = log.segments();
         let sizes = whole.sizes(segments.iter().map(SegmentSize::of_plain));
         let n_bytes = sizes.iter().map(|size| size.count).sum();
         if n_bytes <= rule.limit_bytes {
-            return Ok(Verdict::default());
+            return Ok(SizeVerdict::default());
         }
         if is_plain(&rule, &segments) {
-            return Ok(Verdict { keep_from: rule.keep_from(&sizes), backlog_bytes: 0 });
+            return Ok(SizeVerdict { keep_from: rule.keep_from(&sizes), backlog_bytes: 0 });
         }
 
         limited.complete(&mut rule, &mut self.compaction)?;
@@ -156,7 +160,7 @@ impl SizeCheck {
         let is_reported = backlog.failure.is_some() || (is_packed && is_large);
         let backlog_bytes = if is_reported { waiting_bytes } else { 0 };
 
-        let verdict = Verdict { keep_from: self.apply(&inputs, &sizes), backlog_bytes };
+        let verdict = SizeVerdict { keep_from: self.apply(&inputs, &sizes), backlog_bytes };
         self.last = Some((inputs, verdict));
         Ok(verdict)
     }

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::time::Instant;
 
-use super::listing::Listing;
+use super::listing::SegmentListing;
 use super::pacer::{LOOK_INTERVAL, Pacer};
 use crate::log::{
     CheckDepth, Log, LogEntry, LogError, Offset, OwnStore, SegmentInfo, SegmentVerdict,
@@ -36,7 +36,8 @@ pub(super) fn segment(
         if pacer.pay(SEGMENT_COST_BYTES).is_break() {
             return Err(Halt::Stopping);
         }
-        let Some(segment) = Listing::of(pacer.table, log)?.at_or_after(offset).cloned() else {
+        let Some(segment) = SegmentListing::of(pacer.table, log)?.at_or_after(offset).cloned()
+        else {
             return Ok(None);
         };
 
@@ -64,7 +65,7 @@ pub(super) fn segment(
             // A repair may have replaced the file with one of the same size.
             SegmentVerdict::Damaged(_) if pacer.state.repairs.n_repaired() > n_repaired => continue,
             SegmentVerdict::Damaged(damage) => {
-                let after = Listing::of(pacer.table, log)?;
+                let after = SegmentListing::of(pacer.table, log)?;
                 let is_unchanged = after.at_or_after(base) == Some(&segment);
                 // A segment that has changed may have been replaced, or has only grown. A second check tells which.
                 let is_repeated = suspect.replace(base) == Some(base) && after.has_segment(base);
@@ -99,7 +100,9 @@ fn read(
         pacer.pay(n_bytes)?;
         if listed_at.elapsed() >= LOOK_INTERVAL {
             listed_at = Instant::now();
-            let Ok(listing) = Listing::of(pacer.table, log) else { return ControlFlow::Break(()) };
+            let Ok(listing) = SegmentListing::of(pacer.table, log) else {
+                return ControlFlow::Break(());
+            };
             let is_replaced = listing.at_or_after(segment.base_offset).is_none_or(|now| {
                 now.base_offset != segment.base_offset || now.store_bytes < segment.store_bytes
             });

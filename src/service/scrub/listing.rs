@@ -9,7 +9,7 @@ use crate::service::backend::LogTable;
 use crate::service::vitals::Finding;
 
 #[derive(Debug, Default)]
-pub(super) struct Listing {
+pub(super) struct SegmentListing {
     /// Empty if the log was deleted.
     pub(super) segments: Vec<SegmentInfo>,
     /// The records before this offset are deleted or evicted.
@@ -18,13 +18,13 @@ pub(super) struct Listing {
     is_damaged: bool,
 }
 
-impl Listing {
-    pub(super) fn of(table: &dyn LogTable, entry: &LogEntry) -> Result<Listing, LogError> {
+impl SegmentListing {
+    pub(super) fn of(table: &dyn LogTable, entry: &LogEntry) -> Result<SegmentListing, LogError> {
         let log = match table.log(entry) {
             Err(LogError::Catalog(
                 CatalogError::NoSuchLog { .. } | CatalogError::LogReplaced { .. },
             )) => {
-                return Ok(Listing::default());
+                return Ok(SegmentListing::default());
             }
             log => log?,
         };
@@ -51,7 +51,7 @@ impl Listing {
             // The log may have lost its last segment.
             last.next_offset = last.next_offset.max(log.offsets().end);
         }
-        Ok(Listing { segments, start, is_damaged })
+        Ok(SegmentListing { segments, start, is_damaged })
     }
 
     /// The segment that holds `offset`, or else the first one after it. That may be an empty active segment.

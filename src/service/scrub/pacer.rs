@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 use std::slice;
 use std::time::{Duration, Instant};
 
-use super::listing::{Listing, logs_of};
+use super::listing::{SegmentListing, logs_of};
 use crate::service::backend::LogTable;
 use crate::service::vitals::ScrubState;
 
@@ -92,8 +92,9 @@ impl<'a> Pacer<'a> {
     fn drop_gone_findings(&self) {
         let findings = self.state.findings();
         let Ok(logs) = logs_of(self.table, &findings) else { return };
-        let listings =
-            BTreeMap::from_iter(logs.iter().map(|(id, log)| (*id, Listing::of(self.table, log))));
+        let listings = BTreeMap::from_iter(
+            logs.iter().map(|(id, log)| (*id, SegmentListing::of(self.table, log))),
+        );
         for finding in &findings {
             let is_gone = listings
                 .get(&finding.log_id)

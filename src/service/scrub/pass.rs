@@ -5,11 +5,11 @@ use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
 use super::check::{self, Halt, SEGMENT_COST_BYTES};
-use super::listing::{Listing, logs_of};
+use super::listing::{SegmentListing, logs_of};
 use super::pacer::{LOOK_INTERVAL, MAX_RATE, MIN_RATE, Pacer};
 use crate::log::{CatalogError, FileDamage, LogEntry, LogError, Offset};
 use crate::service::backend::LogTable;
-use crate::service::vitals::{Finding, Position, ScrubState};
+use crate::service::vitals::{Finding, ScrubPosition, ScrubState};
 use crate::text::time::now_us;
 
 /// A server that has just started has clients and peers to catch up with. A short interval shortens this delay.
@@ -82,10 +82,10 @@ impl Scrub<'_> {
         let start = state.progress().position.unwrap_or_else(|| {
             state.update_progress(|progress| {
                 progress.begun_us = Some(now_us());
-                progress.position = Some(Position::default());
+                progress.position = Some(ScrubPosition::default());
                 progress.has_skipped = false;
             });
-            Position::default()
+            ScrubPosition::default()
         });
 
         self.pacer.rate = rate(logs.iter().map(|log| self.cost_bytes(log)).sum(), interval);
@@ -115,13 +115,13 @@ impl Scrub<'_> {
     }
 
     fn cost_bytes(&self, log: &LogEntry) -> u64 {
-        let segments = Listing::of(self.pacer.table, log).unwrap_or_default().segments;
+        let segments = SegmentListing::of(self.pacer.table, log).unwrap_or_default().segments;
         segments.iter().map(|segment| segment.store_bytes + SEGMENT_COST_BYTES).sum()
     }
 
     /// Checks a log up to the end that it has now, since it may grow faster than the scrub reads.
     fn check_log(&mut self, log: &LogEntry, mut offset: Offset) -> Result<(), Halt> {
-        let listed = Listing::of(self.pacer.table, log);
+        let listed = SegmentListing::of(self.pacer.table, log);
         if let Err(missing @ LogError::Catalog(CatalogError::LogMissing { .. })) = &listed {
             let damage = FileDamage {
                 segment: Some(Offset(0)),
@@ -133,7 +133,7 @@ impl Scrub<'_> {
         }
         let Some(last) = listed?.segments.pop() else { return Ok(()) };
         loop {
-            let position = Position { log: log.name.to_string(), offset: offset.0 };
+            let position = ScrubPosition { log: log.name.to_string(), offset: offset.0 };
             self.pacer.state.update_progress(|progress| progress.position = Some(position));
             if self.recheck_if_due().is_break() {
                 return Err(Halt::Stopping);

@@ -8,10 +8,10 @@ use crate::service::ServiceError;
 
 /// How far the opening of a log is, shared between the log that is being opened and those that report it.
 #[derive(Clone, Debug, Default)]
-pub struct ProgressNote(Arc<RwLock<Progress>>);
+pub struct ProgressNote(Arc<RwLock<StartProgress>>);
 
 #[derive(Clone, Debug, Default)]
-struct Progress {
+struct StartProgress {
     recovery: RecoveryProgress,
     /// Why the node still waits for its cluster, if it does.
     wait: Option<String>,

@@ -26,42 +26,42 @@ pub(crate) struct ScrubState {
     pub(crate) repairs: Repairs,
     /// `None` on a node, whose status has the advice.
     advice: Option<Advice>,
-    shared: Mutex<Shared>,
+    shared: Mutex<SharedScrubState>,
     woken: Condvar,
     /// What the disk holds.
-    saved: Mutex<Stored>,
+    saved: Mutex<SavedScrub>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
-    stored: Stored,
+struct SharedScrubState {
+    stored: SavedScrub,
     has_changed_findings: bool,
     is_stopping: bool,
     n_read_bytes: u64,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Stored {
-    progress: Progress,
+struct SavedScrub {
+    progress: ScrubProgress,
     /// At most one for each file, the oldest first.
     findings: Vec<Finding>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Progress {
+pub(crate) struct ScrubProgress {
     /// When the last pass began, in Unix microseconds.
     pub(crate) begun_us: Option<u64>,
     /// When the last pass ended that skipped nothing.
     pub(crate) completed_us: Option<u64>,
     /// Where the pass continues; `None` between two passes.
-    pub(crate) position: Option<Position>,
+    pub(crate) position: Option<ScrubPosition>,
     /// Whether the last pass has failed to check some log.
     pub(crate) has_skipped: bool,
 }
 
 /// A pass goes through the logs in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Position {
+pub(crate) struct ScrubPosition {
     pub(crate) log: String,
     pub(crate) offset: u64,
 }
@@ -73,25 +73,25 @@ impl ScrubState {
         let stored = read(&dir).unwrap_or_else(|error| {
             let path = dir.state_path();
             tracing::warn!(%error, "{} can't be read, so the scrub forgets its progress and its findings", path.display());
-            Stored::default()
+            SavedScrub::default()
         });
         ScrubState::new(dir, stored, interval, is_node)
     }
 
     /// The state of a node that runs no scrub. It only collects findings, and touches no file.
     pub(crate) fn unsaved(dir: &Path) -> ScrubState {
-        ScrubState::new(ScrubbedDir::new(dir), Stored::default(), None, true)
+        ScrubState::new(ScrubbedDir::new(dir), SavedScrub::default(), None, true)
     }
 
     fn new(
         dir: ScrubbedDir,
-        stored: Stored,
+        stored: SavedScrub,
         interval: Option<Duration>,
         is_node: bool,
     ) -> ScrubState {
         let advice = (!is_node).then(Advice::default);
         let saved = Mutex::new(stored.clone());
-        let shared = Mutex::new(Shared { stored, ..Shared::default() });
+        let shared = Mutex::new(SharedScrubState { stored, ..SharedScrubState::default() });
         ScrubState {
             dir,
             interval,
@@ -118,11 +118,11 @@ impl ScrubState {
         Ok(())
     }
 
-    pub(crate) fn progress(&self) -> Progress {
+    pub(crate) fn progress(&self) -> ScrubProgress {
         self.shared.lock().stored.progress.clone()
     }
 
-    pub(crate) fn update_progress(&self, update: impl FnOnce(&mut Progress)) {
+    pub(crate) fn update_progress(&self, update: impl FnOnce(&mut ScrubProgress)) {
         update(&mut self.shared.lock().stored.progress);
     }
 
@@ -240,7 +240,8 @@ impl ScrubState {
 
     /// Waits for this long, unless the server stops or the findings change. Continues with whether they have changed.
     pub(crate) fn wait(&self, timeout: Duration) -> ControlFlow<(), bool> {
-        let is_quiet = |shared: &mut Shared| !shared.is_stopping && !shared.has_changed_findings;
+        let is_quiet =
+            |shared: &mut SharedScrubState| !shared.is_stopping && !shared.has_changed_findings;
         let mut shared = self.woken.wait_timeout_while(self.shared.lock(), timeout, is_quiet);
         if shared.is_stopping {
             return ControlFlow::Break(());
@@ -254,8 +255,8 @@ impl ScrubState {
     }
 }
 
-fn read(dir: &ScrubbedDir) -> Result<Stored, Box<dyn std::error::Error>> {
-    let Some(bytes) = dir.load_state()? else { return Ok(Stored::default()) };
+fn read(dir: &ScrubbedDir) -> Result<SavedScrub, Box<dyn std::error::Error>> {
+    let Some(bytes) = dir.load_state()? else { return Ok(SavedScrub::default()) };
     Ok(serde_json::from_slice(&bytes)?)
 }
 
@@ -385,6 +386,6 @@ mod tests {
         assert_eq!(fs::read_to_string(&path).unwrap(), GOLDEN.trim_end().replace("false", "true"));
 
         fs::write(&path, &GOLDEN[..50]).unwrap();
-        assert_eq!(ScrubState::load(dir.path(), None, false).progress(), Progress::default());
+        assert_eq!(ScrubState::load(dir.path(), None, false).progress(), ScrubProgress::default());
     }
 }

@@ -32,7 +32,7 @@ pub(super) struct GroupWriter {
 }
 
 /// The decision about a batch, made before the write.
-enum Plan {
+enum BatchPlan {
     /// The batch is new, and has this number in the group.
     Added(usize),
     /// The batch duplicates the group's batch of this number.
@@ -45,7 +45,7 @@ enum Plan {
 /// A group after its write.
 struct Written {
     /// One for each job.
-    plans: Vec<Plan>,
+    plans: Vec<BatchPlan>,
     /// One for each batch that was added to the group.
     results: Vec<Result<Appended, LogError>>,
     /// Why batches that the log had accepted weren't stored.
@@ -139,10 +139,10 @@ fn append(
     }
     let receipt = |appended, is_duplicate| Ok(Receipt { appended, is_duplicate });
     let outcome = |plan| match plan {
-        Plan::Added(number) => receipt(results[number].clone()?, false),
-        Plan::Repeats(number) => receipt(results[number].clone()?, true),
-        Plan::Stored(appended) => receipt(appended, true),
-        Plan::Rejected(error) => Err(failure.clone().map_or(error, ServiceError::from)),
+        BatchPlan::Added(number) => receipt(results[number].clone()?, false),
+        BatchPlan::Repeats(number) => receipt(results[number].clone()?, true),
+        BatchPlan::Stored(appended) => receipt(appended, true),
+        BatchPlan::Rejected(error) => Err(failure.clone().map_or(error, ServiceError::from)),
     };
     plans.into_iter().map(outcome).collect()
 }
@@ -161,7 +161,7 @@ fn decide_and_write(
 
     let results = log.append_with(buffer, |group| {
         let outcomes = log.outcomes();
-        let mut plan = |job: &Job| -> Result<Plan, ServiceError> {
+        let mut plan = |job: &Job| -> Result<BatchPlan, ServiceError> {
             group.failure().cloned().map_or(Ok(()), Err)?;
             let append = loop {
                 match job.append.decide(
@@ -195,9 +195,9 @@ fn decide_and_write(
                 n_bytes += append.size.memory_bytes + append.added_bytes();
             }
             staged.push(added.map(|added| added.first_offset));
-            Ok(Plan::Added(staged.len() - 1))
+            Ok(BatchPlan::Added(staged.len() - 1))
         };
-        plans.extend(jobs.iter().map(|job| plan(job).unwrap_or_else(Plan::Rejected)));
+        plans.extend(jobs.iter().map(|job| plan(job).unwrap_or_else(BatchPlan::Rejected)));
     });
 
     let mut of_staged = results.iter().zip(&staged).filter(|(_, staged)| staged.is_some());
@@ -214,12 +214,16 @@ fn is_as_durable_as_told(log: &Log, Receipt { appended, .. }: &Receipt) -> bool 
 }
 
 /// The plan for a batch whose first attempt begins at `first_offset`.
-fn duplicate(log: &Log, job: &Job, first_offset: Offset, staged: &[Option<Offset>]) -> Plan {
+fn duplicate(log: &Log, job: &Job, first_offset: Offset, staged: &[Option<Offset>]) -> BatchPlan {
     if let Some(number) = staged.iter().position(|staged| *staged == Some(first_offset)) {
-        return Plan::Repeats(number);
+        return BatchPlan::Repeats(number);
     }
     let last_offset = first_offset.plus(job.append.records.count() - 1);
-    Plan::Stored(Appended { first_offset, last_offset, durability: log.config().sync.durability() })
+    BatchPlan::Stored(Appended {
+        first_offset,
+        last_offset,
+        durability: log.config().sync.durability(),
+    })
 }
 
 fn deliver((jobs, results, meter): Results) {
@@ -244,10 +248,10 @@ const MIN_EXCESS: u32 = 2000;
 
 /// Notices when the syncs of many logs limit a standalone server, and says once that a WAL would share them.
 #[derive(Debug, Default)]
-pub(super) struct SyncLoad(Mutex<State>);
+pub(super) struct SyncLoad(Mutex<SyncLoadState>);
 
 #[derive(Debug, Default)]
-struct State {
+struct SyncLoadState {
     n_syncing: usize,
     excess: u32,
     has_told: bool,
@@ -269,7 +273,7 @@ impl SyncLoad {
     }
 }
 
-impl State {
+impl SyncLoadState {
     /// Returns whether the notice is due.
     fn begin(&mut self) -> bool {
         self.n_syncing += 1;
@@ -286,7 +290,7 @@ mod tests {
     use super::*;
 
     /// Begins groups while `n_others` logs are being synced, and counts the notices.
-    fn n_notices(state: &mut State, n_groups: u32, n_others: usize) -> usize {
+    fn n_notices(state: &mut SyncLoadState, n_groups: u32, n_others: usize) -> usize {
         let is_due = |_: &u32| {
             state.n_syncing = n_others;
             state.begin()
@@ -296,7 +300,7 @@ mod tests {
 
     #[test]
     fn only_lasting_syncs_of_many_logs_are_reported_and_only_once() {
-        let state = &mut State::default();
+        let state = &mut SyncLoadState::default();
         for _ in 0..3 {
             assert_eq!(n_notices(state, MIN_EXCESS - 1, MANY_LOGS), 0);
             assert_eq!(n_notices(state, MIN_EXCESS, MANY_LOGS - 2), 0);

@@ -37,16 +37,16 @@ pub(super) struct Job {
 type WriteGroup<L> = Box<dyn Fn(&Arc<L>, Vec<Job>, &mut WriteBuffer) + Send + Sync>;
 
 /// The threads that write logs of type `L`. When it is dropped, they finish the batches that wait, and end.
-pub(super) struct Pool<L>(Arc<Shared<L>>);
+pub(super) struct Pool<L>(Arc<SharedPool<L>>);
 
-struct Shared<L> {
-    state: Mutex<State<L>>,
+struct SharedPool<L> {
+    state: Mutex<PoolState<L>>,
     has_work: Condvar,
     max_group_bytes: u64,
     write: WriteGroup<L>,
 }
 
-struct State<L> {
+struct PoolState<L> {
     /// The batches of each log that is ready or being written, by its address.
     queues: BTreeMap<usize, VecDeque<Job>>,
     /// The logs that wait for a thread.
@@ -62,14 +62,18 @@ impl<L: Send + Sync + 'static> Pool<L> {
         let queues = BTreeMap::new();
         let ready = VecDeque::new();
         let threads = Vec::new();
-        let state = Mutex::new(State { queues, ready, threads, n_idle: 0, is_closed: false });
-        let pool =
-            Pool(Arc::new(Shared { state, has_work: Condvar::default(), max_group_bytes, write }));
+        let state = Mutex::new(PoolState { queues, ready, threads, n_idle: 0, is_closed: false });
+        let pool = Pool(Arc::new(SharedPool {
+            state,
+            has_work: Condvar::default(),
+            max_group_bytes,
+            write,
+        }));
         pool.add_thread(&mut pool.0.state.lock())?;
         Ok(pool)
     }
 
-    fn add_thread(&self, state: &mut State<L>) -> io::Result<()> {
+    fn add_thread(&self, state: &mut PoolState<L>) -> io::Result<()> {
         let shared = Arc::clone(&self.0);
         state.threads.push(spawn_storage(move || shared.run())?);
         state.n_idle += 1;
@@ -119,12 +123,12 @@ impl<L> fmt::Debug for Pool<L> {
     }
 }
 
-impl<L> Shared<L> {
+impl<L> SharedPool<L> {
     fn run(&self) {
         let mut state = self.state.lock();
         let mut buffer = WriteBuffer::default();
         loop {
-            let is_idle = |state: &mut State<L>| state.ready.is_empty() && !state.is_closed;
+            let is_idle = |state: &mut PoolState<L>| state.ready.is_empty() && !state.is_closed;
             state = self.has_work.wait_while(state, is_idle);
             let Some(log) = state.ready.pop_front() else { return };
             let key = Arc::as_ptr(&log).addr();

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::copies::restore::MAX_PAUSE;
-use crate::log::directory::open_logs::{Files, LogFiles, OpenLogs};
+use crate::log::directory::open_logs::{LogFiles, OpenLogFiles, OpenLogs};
 use crate::log::producers::{LogProducers, ProducerBudget};
 use crate::log::{
     Catalog, CatalogError, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader,
@@ -112,7 +112,7 @@ pub(super) struct LogState {
     pub(super) refusal: Option<ServiceError>,
     /// Why no record will follow: the server stops, or the log is deleted.
     pub(super) end: Option<LogError>,
-    files: Files,
+    files: OpenLogFiles,
     durability: Durability,
     max_record_bytes: u64,
 }
@@ -153,7 +153,7 @@ impl Slot {
             lost_start: None,
             refusal: None,
             end: None,
-            files: Files::Closed(segments.clone()),
+            files: OpenLogFiles::Closed(segments.clone()),
             durability: config.sync.durability(),
             max_record_bytes: config.max_record_bytes,
         };
@@ -166,7 +166,7 @@ impl Slot {
             needs_recovery: AtomicBool::new(false),
             gate: Gate::default(),
             owner,
-            files: LogFiles::new(id, Files::Closed(segments)),
+            files: LogFiles::new(id, OpenLogFiles::Closed(segments)),
             producers: LogProducers::new(producer_budget),
             state: watch::Sender::new(state),
             publishing: Mutex::default(),
@@ -187,7 +187,7 @@ impl Slot {
         let slot =
             Slot::new(Default::default(), Vec::new(), log.config(), meter, owner, producer_budget);
         log.know_stores(&Default::default());
-        *slot.files.lock.write() = Files::Open(slot.install(log));
+        *slot.files.lock.write() = OpenLogFiles::Open(slot.install(log));
         slot
     }
 
@@ -216,7 +216,7 @@ impl Slot {
         if !self.name.is_default() {
             check_end()?;
         }
-        let open = |_: &Files| {
+        let open = |_: &OpenLogFiles| {
             check_end()?;
             Ok(self.install(Arc::new(owner.open(self)?)))
         };
@@ -244,7 +244,7 @@ impl Slot {
             now.append_offset = log.append_offset();
             now.deleted_to = now.deleted_to.max(log.deleted_to());
             now.refusal = refusal;
-            now.files = Files::Open(Arc::clone(&log));
+            now.files = OpenLogFiles::Open(Arc::clone(&log));
             now.follow(self.numbers().as_ref());
         });
         log.keep_bounds();
@@ -325,13 +325,13 @@ impl Slot {
     /// Saves the bounds of a closed log that has none. An open log saves them when it is closed.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
         match &*self.files.lock.read() {
-            Files::Closed(_) => self.owner.peek(self)?.save_missing_bounds(),
-            Files::Open(_) => Ok(()),
+            OpenLogFiles::Closed(_) => self.owner.peek(self)?.save_missing_bounds(),
+            OpenLogFiles::Open(_) => Ok(()),
         }
     }
 
     /// Closes an idle log. One that rejects appends stays open, so that the reason is kept.
-    fn close_idle(&self, files: &mut Files) {
+    fn close_idle(&self, files: &mut OpenLogFiles) {
         files.log().inspect(|log| self.check_store(log));
         if self.state.borrow().refusal.is_none() {
             // The failure is logged, and the next use recovers the log.
@@ -353,7 +353,7 @@ impl Slot {
         }
     }
 
-    fn close_files(&self, files: &mut Files) -> Result<(), LogError> {
+    fn close_files(&self, files: &mut OpenLogFiles) -> Result<(), LogError> {
         let Some(log) = files.log() else { return Ok(()) };
         self.producers.save_before_close(log);
         self.save_outcomes_before_close(log);
@@ -387,13 +387,13 @@ impl Slot {
     pub(crate) fn info(&self) -> LogInfo {
         let now = self.state.borrow();
         let (first_local, next, committed) = match &now.files {
-            Files::Open(log) => {
+            OpenLogFiles::Open(log) => {
                 let committed = log.committed_offset().min(log.durable_offset());
                 let first_local = log.first_local();
                 let stable = log.stable_offset();
                 (first_local, stable, committed.min(stable))
             }
-            Files::Closed(segments) => {
+            OpenLogFiles::Closed(segments) => {
                 let start = segments.first().map_or(now.append_offset, |first| first.base_offset);
                 (start, now.stable_offset, now.stable_offset)
             }
@@ -409,8 +409,8 @@ impl Slot {
     fn first_local(&self) -> Offset {
         let now = self.state.borrow();
         match &now.files {
-            Files::Open(log) => log.first_local(),
-            Files::Closed(segments) => {
+            OpenLogFiles::Open(log) => log.first_local(),
+            OpenLogFiles::Closed(segments) => {
                 segments.first().map_or(now.append_offset, |it| it.base_offset)
             }
         }
@@ -530,11 +530,11 @@ impl RetainedLog for Arc<Slot> {
 pub(crate) struct Gate {
     /// Held while a group is written. Locked before the log's files.
     writing: Mutex<()>,
-    state: Mutex<State>,
+    state: Mutex<GateState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct GateState {
     /// Why the gate is closed, if it is.
     rejection: Option<LogError>,
     paused_until: Option<Instant>,

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, RwLock, Semaphore};
 use super::slots::Slots;
 use crate::error::StableCode;
 use crate::log::access::{AccessChange, AccessOutcome};
-use crate::log::copies::restore::{Chunk, CopiedLog, RestoreStep, RestoredLog, Swap};
+use crate::log::copies::restore::{CopiedLog, RestoreStep, RestoredLog, Swap, VerifiedChunk};
 use crate::log::{
     Catalog, CatalogError, Change, Cursor, CursorStatus, CursorUpdate, Log, LogEntry, LogError,
     LogId, LogName, Offset, ProducerEpoch, TopicChange, TransactionChange,
@@ -434,7 +434,7 @@ fn begin(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
     )
 }
 
-fn append(slots: &Slots, name: &LogName, id: LogId, chunk: Chunk) -> Result<(), LogError> {
+fn append(slots: &Slots, name: &LogName, id: LogId, chunk: VerifiedChunk) -> Result<(), LogError> {
     let catalog = slots.directory.catalog()?;
     let entry = catalog.find_staged(name, id)?;
     let max_record_bytes = slots.directory.log_config.max_record_bytes;

@@ -16,14 +16,14 @@ use crate::service::vitals::DiskWaits;
 #[derive(Debug)]
 pub(super) struct ServedCatalog {
     file: Arc<CatalogFile>,
-    requests: mpsc::Sender<Request>,
+    requests: mpsc::Sender<CatalogRequest>,
     /// Cleared by a failed write, and set by the next one that succeeds.
     is_durable: Arc<AtomicBool>,
 }
 
 /// A request to the thread that writes.
 #[derive(Debug)]
-enum Request {
+enum CatalogRequest {
     Commit(Vec<Change>, oneshot::Sender<Vec<Changed>>),
     /// The sender is dropped when the file is final.
     Close(mpsc::Sender<()>),
@@ -74,14 +74,14 @@ impl ServedCatalog {
     /// Queues changes, and never blocks. Once the catalog is closed, the channel closes without a result.
     pub(super) fn submit(&self, changes: Vec<Change>) -> oneshot::Receiver<Vec<Changed>> {
         let (sender, results) = oneshot::channel();
-        let _ = self.requests.send(Request::Commit(changes, sender));
+        let _ = self.requests.send(CatalogRequest::Commit(changes, sender));
         results
     }
 
     /// Finishes the changes that wait, and leaves a file without a tail. Blocks.
     pub(super) fn close(&self) {
         let (sender, closed) = mpsc::channel();
-        let _ = self.requests.send(Request::Close(sender));
+        let _ = self.requests.send(CatalogRequest::Close(sender));
         let _ = closed.recv();
     }
 }
@@ -90,7 +90,7 @@ fn write_until_closed(
     file: &Arc<CatalogFile>,
     is_durable: &AtomicBool,
     waits: &DiskWaits,
-    waiting: mpsc::Receiver<Request>,
+    waiting: mpsc::Receiver<CatalogRequest>,
 ) {
     let mut ballast = CatalogBallast::of(Arc::clone(file));
     while let Ok(first) = waiting.recv() {
@@ -100,11 +100,11 @@ fn write_until_closed(
         let mut closers = Vec::new();
         for request in iter::once(first).chain(waiting.try_iter()) {
             match request {
-                Request::Commit(own, sender) => {
+                CatalogRequest::Commit(own, sender) => {
                     callers.push((own.len(), sender));
                     changes.extend(own);
                 }
-                Request::Close(sender) => closers.push(sender),
+                CatalogRequest::Close(sender) => closers.push(sender),
             }
         }
 

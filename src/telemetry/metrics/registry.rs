@@ -35,10 +35,10 @@ pub struct Metrics {
     pub log: LogMetrics,
     /// Connections and requests.
     pub requests: RequestMetrics,
-    in_memory: Arc<Part>,
-    disk: Arc<Part>,
+    in_memory: Arc<MetricsPart>,
+    disk: Arc<MetricsPart>,
     /// The series of each log and cursor. They are apart, since reading them takes long if there are many.
-    logs: Arc<Part>,
+    logs: Arc<MetricsPart>,
     probes: Arc<Mutex<LogProbes>>,
 }
 
@@ -56,13 +56,13 @@ impl Metrics {
         let log = LogMetrics::register(&mut registry);
         let probes = Arc::<Mutex<LogProbes>>::default();
         let collector = LogCollector { default: log.clone(), probes: Arc::clone(&probes) };
-        let logs = Part::new(Registry::default());
+        let logs = MetricsPart::new(Registry::default());
         logs.collect(collector);
         let requests = RequestMetrics::register(&mut registry);
         register_build(&mut registry);
         registry.register_collector(Box::new(ProcessCollector::default()));
-        let disk = Part::new(Registry::default());
-        Metrics { log, requests, in_memory: Part::new(registry), disk, logs, probes }
+        let disk = MetricsPart::new(Registry::default());
+        Metrics { log, requests, in_memory: MetricsPart::new(registry), disk, logs, probes }
     }
 
     /// Writes all metrics as text. Reads those that aren't counted, which may block on the file system.
@@ -203,7 +203,7 @@ const MAX_AGE: Duration = Duration::from_secs(120);
 /// A hanging disk may block that thread for good, and all of the runtime's blocking threads, too. The metrics that
 /// report this have to get out all the same.
 #[derive(Debug)]
-pub(super) struct Part {
+pub(super) struct MetricsPart {
     /// The mutex is a plain one, since nothing awaits while it is locked.
     registry: Mutex<Registry>,
     /// Admits one thread at a time, so that scrapes don't pile up threads that hang.
@@ -212,10 +212,10 @@ pub(super) struct Part {
     newest: Mutex<Option<(std::time::Instant, String)>>,
 }
 
-impl Part {
-    pub(super) fn new(registry: Registry) -> Arc<Part> {
+impl MetricsPart {
+    pub(super) fn new(registry: Registry) -> Arc<MetricsPart> {
         let turn = Arc::new(Semaphore::new(1));
-        Arc::new(Part { registry: Mutex::new(registry), turn, newest: Mutex::default() })
+        Arc::new(MetricsPart { registry: Mutex::new(registry), turn, newest: Mutex::default() })
     }
 
     pub(super) fn collect(&self, collector: impl Collector) {
@@ -230,7 +230,7 @@ impl Part {
         rendered
     }
 
-    /// Like [`Part::encode`], on another thread. `None` if that can't be started, or panics.
+    /// Like [`MetricsPart::encode`], on another thread. `None` if that can't be started, or panics.
     pub(super) async fn read(self: &Arc<Self>) -> Option<String> {
         let turn = Arc::clone(&self.turn).acquire_owned().await.ok()?;
         let (sender, rendered) = oneshot::channel();
@@ -245,8 +245,8 @@ impl Part {
         rendered.await.ok()
     }
 
-    /// Like [`Part::read`], but gives up at the deadline. A part that is always that slow is then one scrape old, and
-    /// one that hangs is soon empty.
+    /// Like [`MetricsPart::read`], but gives up at the deadline. A part that is always that slow is then one scrape
+    /// old, and one that hangs is soon empty.
     pub(super) async fn read_until(self: &Arc<Self>, deadline: Instant) -> String {
         if let Ok(Some(fresh)) = timeout_at(deadline, self.read()).await {
             return fresh;

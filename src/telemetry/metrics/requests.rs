@@ -102,7 +102,7 @@ pub struct RequestMetrics {
 
 /// An open connection. Dropping it counts it as closed.
 #[derive(Debug)]
-pub struct Connection(Gauge);
+pub struct CountedConnection(Gauge);
 
 /// The metrics of one protocol's connections.
 #[derive(Clone, Debug)]
@@ -113,13 +113,13 @@ pub(crate) struct ConnectionMetrics {
 }
 
 impl ConnectionMetrics {
-    pub(crate) fn connected(&self) -> Connection {
+    pub(crate) fn connected(&self) -> CountedConnection {
         self.open.inc();
-        Connection(self.open.clone())
+        CountedConnection(self.open.clone())
     }
 }
 
-impl Drop for Connection {
+impl Drop for CountedConnection {
     fn drop(&mut self) {
         self.0.dec();
     }

@@ -88,7 +88,7 @@ pub(crate) struct RecordLine {
     #[serde(default, deserialize_with = "given")]
     value: Option<Option<String>>,
     created_ms: Option<i64>,
-    key: Option<Key>,
+    key: Option<JsonRecordKey>,
     headers: Option<HeaderList>,
     timestamp: Option<Timestamp>,
     #[serde(rename = "type", default = "data")]
@@ -164,7 +164,7 @@ fn bytes_of(text: Option<String>, value: Option<String>) -> Result<Vec<u8>, Stri
 }
 
 /// A key: a string, or `{"value": base64}`.
-struct Key(Vec<u8>);
+struct JsonRecordKey(Vec<u8>);
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -173,25 +173,25 @@ struct KeyObject {
     value: Option<String>,
 }
 
-impl<'de> Deserialize<'de> for Key {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Key, D::Error> {
+impl<'de> Deserialize<'de> for JsonRecordKey {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<JsonRecordKey, D::Error> {
         struct KeyVisitor;
         impl<'de> Visitor<'de> for KeyVisitor {
-            type Value = Key;
+            type Value = JsonRecordKey;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str("a string or {\"value\": base64} as the key")
             }
 
-            fn visit_str<E: Error>(self, text: &str) -> Result<Key, E> {
-                Ok(Key(text.into()))
+            fn visit_str<E: Error>(self, text: &str) -> Result<JsonRecordKey, E> {
+                Ok(JsonRecordKey(text.into()))
             }
 
-            fn visit_map<M: MapAccess<'de>>(self, map: M) -> Result<Key, M::Error> {
+            fn visit_map<M: MapAccess<'de>>(self, map: M) -> Result<JsonRecordKey, M::Error> {
                 let deserializer = serde::de::value::MapAccessDeserializer::new(map);
                 let key = KeyObject::deserialize(deserializer)?;
                 bytes_of(key.text, key.value)
-                    .map(Key)
+                    .map(JsonRecordKey)
                     .map_err(|message| M::Error::custom(format_args!("key: {message}")))
             }
         }

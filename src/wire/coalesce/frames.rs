@@ -95,7 +95,7 @@ impl Head {
 
 /// The state of the reader of a stream's body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Reader {
+pub(super) enum BodyReaderState {
     /// There is no reader yet, or no longer. Nothing is held back, since the bytes count in the connection window.
     #[default]
     Absent,
@@ -106,7 +106,7 @@ pub(super) enum Reader {
 
 #[derive(Debug, Default)]
 struct Stream {
-    reader: Reader,
+    reader: BodyReaderState,
     held: Vec<u8>,
 }
 
@@ -118,15 +118,15 @@ impl Stream {
         }
         Head { length: self.held.len(), kind: DATA, flags: 0, stream: id }.write(output);
         output.put_slice(&mem::take(&mut self.held));
-        if self.reader == Reader::Waiting {
-            self.reader = Reader::Busy;
+        if self.reader == BodyReaderState::Waiting {
+            self.reader = BodyReaderState::Busy;
         }
     }
 }
 
 /// The state of one connection.
 #[derive(Debug, Default)]
-pub(super) struct Frames {
+pub(super) struct ConnectionFrames {
     connection: u32,
     /// The bytes received so far of a frame's head, or of a short DATA frame.
     partial: Vec<u8>,
@@ -145,10 +145,15 @@ pub(super) struct Frames {
     waker: Option<Waker>,
 }
 
-impl Frames {
-    pub(super) fn new(connection: u32, preface_bytes: usize) -> Frames {
+impl ConnectionFrames {
+    pub(super) fn new(connection: u32, preface_bytes: usize) -> ConnectionFrames {
         let n_passing = preface_bytes;
-        Frames { connection, n_passing, prune_at: PRUNE_INTERVAL, ..Frames::default() }
+        ConnectionFrames {
+            connection,
+            n_passing,
+            prune_at: PRUNE_INTERVAL,
+            ..ConnectionFrames::default()
+        }
     }
 
     /// Takes the next bytes from the socket.
@@ -188,9 +193,9 @@ impl Frames {
         true
     }
 
-    pub(super) fn set_reader(&mut self, id: u32, reader: Reader) {
+    pub(super) fn set_reader(&mut self, id: u32, reader: BodyReaderState) {
         let Some(stream) = self.streams.get_mut(&id) else { return };
-        let was_busy = mem::replace(&mut stream.reader, reader) == Reader::Busy;
+        let was_busy = mem::replace(&mut stream.reader, reader) == BodyReaderState::Busy;
         if was_busy && !stream.held.is_empty() {
             self.due.push(id);
             if let Some(waker) = self.waker.take() {
@@ -259,7 +264,7 @@ impl Frames {
     fn begin(&mut self, id: u32) {
         if self.streams.len() >= self.prune_at {
             // Streams without a reader hold nothing back now.
-            self.streams.retain(|_, stream| stream.reader != Reader::Absent);
+            self.streams.retain(|_, stream| stream.reader != BodyReaderState::Absent);
             self.prune_at = self.streams.len() + PRUNE_INTERVAL;
         }
         self.streams.entry(id).or_default();
@@ -272,7 +277,7 @@ impl Frames {
         }
         for id in self.due.drain(..) {
             if let Some(stream) = self.streams.get_mut(&id)
-                && (stream.reader != Reader::Busy || stream.held.len() >= SHORT_BYTES)
+                && (stream.reader != BodyReaderState::Busy || stream.held.len() >= SHORT_BYTES)
             {
                 stream.release(id, &mut self.output);
             }
@@ -333,18 +338,18 @@ mod tests {
                 };
                 input.put(next);
             }
-            let mut frames = Frames::new(0, 0);
+            let mut frames = ConnectionFrames::new(0, 0);
             let mut rest = &input[..];
             for &(n_bytes, id, reader) in reads.iter().cycle() {
                 let Some(read) = rest.split_off(..n_bytes.min(rest.len())) else { break };
                 frames.receive(read);
-                frames.set_reader(id, [Reader::Absent, Reader::Busy, Reader::Waiting][reader]);
+                frames.set_reader(id, [BodyReaderState::Absent, BodyReaderState::Busy, BodyReaderState::Waiting][reader]);
                 frames.release_due();
                 if rest.is_empty() {
                     break;
                 }
             }
-            (0..4).for_each(|id| frames.set_reader(id, Reader::Waiting));
+            (0..4).for_each(|id| frames.set_reader(id, BodyReaderState::Waiting));
             frames.release_due();
             prop_assert_eq!(contents(&frames.output), contents(&input));
         }
@@ -360,10 +365,10 @@ mod tests {
                 // Now and then a stray byte, after which the lengths are wrong.
                 input.extend(noise.iter().filter(|byte| **byte < 8));
             }
-            let mut frames = Frames::new(0, 0);
+            let mut frames = ConnectionFrames::new(0, 0);
             for (number, read) in input.chunks(n_read).enumerate() {
                 frames.receive(read);
-                frames.set_reader(number as u32 % 3, [Reader::Busy, Reader::Waiting][number % 2]);
+                frames.set_reader(number as u32 % 3, [BodyReaderState::Busy, BodyReaderState::Waiting][number % 2]);
                 frames.release_due();
             }
             let n_held: usize = frames.streams.values().map(|stream| stream.held.len()).sum();
@@ -375,10 +380,10 @@ mod tests {
 
     #[test]
     fn streams_that_never_end_are_forgotten_unless_they_are_read() {
-        let mut frames = Frames::new(0, 0);
+        let mut frames = ConnectionFrames::new(0, 0);
         for id in 1..10_000 {
             frames.receive(&frame(HEADERS, END_HEADERS, id, &[]));
-            frames.set_reader(1, Reader::Busy);
+            frames.set_reader(1, BodyReaderState::Busy);
         }
         assert!(frames.streams.len() <= PRUNE_INTERVAL + 1 && frames.streams.contains_key(&1));
     }

@@ -44,7 +44,7 @@ impl<'a> FetchedRecord<'a> {
 
     /// Encodes the record without its length prefix.
     #[inline(always)]
-    fn encode(&self, (offset_delta, timestamp_delta): (u64, i64), out: &mut impl Output) {
+    fn encode(&self, (offset_delta, timestamp_delta): (u64, i64), out: &mut impl FieldSink) {
         // The attributes are one byte, which is 0.
         out.varint(0);
         out.varint(timestamp_delta);
@@ -76,7 +76,7 @@ fn split_headers(record: &RecordRef<'_>) -> (usize, Reserved) {
 }
 
 /// Takes the fields of a record: a buffer appends them, and a number adds their lengths.
-trait Output {
+trait FieldSink {
     fn unsigned(&mut self, number: u64);
 
     fn raw(&mut self, bytes: &[u8]);
@@ -94,7 +94,7 @@ trait Output {
     }
 }
 
-impl Output for Vec<u8> {
+impl FieldSink for Vec<u8> {
     #[inline(always)]
     fn unsigned(&mut self, mut number: u64) {
         while number >= 0x80 {
@@ -110,7 +110,7 @@ impl Output for Vec<u8> {
     }
 }
 
-impl Output for usize {
+impl FieldSink for usize {
     #[inline(always)]
     fn unsigned(&mut self, number: u64) {
         // The same as `ilog2 / 7 + 1`, without a division.

@@ -25,7 +25,7 @@ pub(super) fn is_stub(batch: &[u8]) -> bool {
 
 /// A part of the request that is still to come.
 #[derive(Clone, Copy)]
-enum Step {
+enum RequestPart {
     /// This many bytes that are copied.
     Keep(usize),
     /// This many bytes that are dropped.
@@ -34,9 +34,9 @@ enum Step {
     Header,
     Text,
     /// A count, and then these steps for each element.
-    Array(&'static [Step]),
+    Array(&'static [RequestPart]),
     /// This many more elements.
-    Elements(usize, &'static [Step]),
+    Elements(usize, &'static [RequestPart]),
     Batch,
     /// The tagged fields that end a structure in the flexible encoding.
     Tags,
@@ -44,17 +44,18 @@ enum Step {
 }
 
 /// The index and the batch of a partition.
-const PARTITION: &[Step] = &[Step::Keep(4), Step::Batch, Step::Tags];
-const TOPIC: &[Step] = &[Step::Text, Step::Array(PARTITION), Step::Tags];
+const PARTITION: &[RequestPart] = &[RequestPart::Keep(4), RequestPart::Batch, RequestPart::Tags];
+const TOPIC: &[RequestPart] =
+    &[RequestPart::Text, RequestPart::Array(PARTITION), RequestPart::Tags];
 /// `acks` and the timeout, and then the topics.
-const BODY: &[Step] = &[Step::Keep(6), Step::Array(TOPIC)];
+const BODY: &[RequestPart] = &[RequestPart::Keep(6), RequestPart::Array(TOPIC)];
 
 /// A request that is arriving.
 pub(crate) struct OversizedRequest {
     /// The shortened request so far.
     pub(crate) kept: Vec<u8>,
     /// A stack, whose last step comes next.
-    steps: Vec<Step>,
+    steps: Vec<RequestPart>,
     n_missing: usize,
     max_bytes: usize,
     is_flexible: bool,
@@ -65,7 +66,7 @@ impl OversizedRequest {
     pub(crate) fn new(length: usize, max_bytes: usize) -> OversizedRequest {
         OversizedRequest {
             kept: Vec::new(),
-            steps: vec![Step::Header],
+            steps: vec![RequestPart::Header],
             n_missing: length,
             max_bytes,
             is_flexible: false,
@@ -82,7 +83,7 @@ impl OversizedRequest {
         let mut rest = &input[..n_given];
         while !self.is_complete() && rest.len() >= LOOKAHEAD.min(self.n_missing) {
             let n_before = rest.len();
-            let step = self.steps.pop().unwrap_or(Step::Skip(self.n_missing));
+            let step = self.steps.pop().unwrap_or(RequestPart::Skip(self.n_missing));
             self.take(step, &mut rest)?;
             self.n_missing -= n_before - rest.len();
             if self.kept.len() > self.max_bytes {
@@ -92,30 +93,34 @@ impl OversizedRequest {
         Ok(n_given - rest.len())
     }
 
-    fn take(&mut self, step: Step, rest: &mut &[u8]) -> Decoded<()> {
+    fn take(&mut self, step: RequestPart, rest: &mut &[u8]) -> Decoded<()> {
         let start = *rest;
         match step {
-            Step::Keep(0) | Step::Skip(0) | Step::Elements(0, _) => {}
-            Step::Keep(n_bytes) => self.steps.push(Step::Keep(advance(rest, n_bytes))),
-            Step::Skip(n_bytes) => {
-                self.steps.push(Step::Skip(advance(rest, n_bytes)));
+            RequestPart::Keep(0) | RequestPart::Skip(0) | RequestPart::Elements(0, _) => {}
+            RequestPart::Keep(n_bytes) => {
+                self.steps.push(RequestPart::Keep(advance(rest, n_bytes)))
+            }
+            RequestPart::Skip(n_bytes) => {
+                self.steps.push(RequestPart::Skip(advance(rest, n_bytes)));
                 return Ok(());
             }
-            Step::Batch => return self.take_batch(rest),
-            Step::Header => self.take_header(rest)?,
-            Step::Text => self.steps.push(Step::Keep(self.length(rest, 2)?)),
-            Step::Array(element) => self.steps.push(Step::Elements(self.length(rest, 4)?, element)),
-            Step::Elements(count, element) => {
-                self.steps.push(Step::Elements(count - 1, element));
+            RequestPart::Batch => return self.take_batch(rest),
+            RequestPart::Header => self.take_header(rest)?,
+            RequestPart::Text => self.steps.push(RequestPart::Keep(self.length(rest, 2)?)),
+            RequestPart::Array(element) => {
+                self.steps.push(RequestPart::Elements(self.length(rest, 4)?, element))
+            }
+            RequestPart::Elements(count, element) => {
+                self.steps.push(RequestPart::Elements(count - 1, element));
                 self.steps.extend(element.iter().rev());
             }
-            Step::Tags if self.is_flexible => {
-                self.steps.push(Step::Elements(varint(rest)?, &[Step::Tag]));
+            RequestPart::Tags if self.is_flexible => {
+                self.steps.push(RequestPart::Elements(varint(rest)?, &[RequestPart::Tag]));
             }
-            Step::Tags => {}
-            Step::Tag => {
+            RequestPart::Tags => {}
+            RequestPart::Tag => {
                 let _tag = varint(rest)?;
-                self.steps.push(Step::Keep(varint(rest)?));
+                self.steps.push(RequestPart::Keep(varint(rest)?));
             }
         }
         self.kept.put_slice(&start[..start.len() - rest.len()]);
@@ -130,10 +135,11 @@ impl OversizedRequest {
             return Err(Malformed("it isn't a produce request of Kafka's protocol"));
         }
         // The client id always has the classic encoding.
-        let client_id = Step::Keep(self.length(rest, 2)?);
+        let client_id = RequestPart::Keep(self.length(rest, 2)?);
         self.is_flexible = ApiKey::Produce.is_flexible(version);
-        let transactional_id = if version >= 3 { Step::Text } else { Step::Keep(0) };
-        self.steps.extend([client_id, Step::Tags, transactional_id].iter().chain(BODY).rev());
+        let transactional_id = if version >= 3 { RequestPart::Text } else { RequestPart::Keep(0) };
+        self.steps
+            .extend([client_id, RequestPart::Tags, transactional_id].iter().chain(BODY).rev());
         Ok(())
     }
 
@@ -147,7 +153,7 @@ impl OversizedRequest {
         // Half of the space is left for the names and the stubs that may follow.
         if length <= HEADER_BYTES || self.kept.len() + length <= self.max_bytes / 2 {
             self.kept.put_slice(prefix);
-            self.steps.push(Step::Keep(length));
+            self.steps.push(RequestPart::Keep(length));
             return Ok(());
         }
         if self.is_flexible {
@@ -159,7 +165,7 @@ impl OversizedRequest {
         let mut stub = rest.split_off(..HEADER_BYTES).ok_or(TRUNCATED)?.to_vec();
         stub[LENGTH].copy_from_slice(&STUB_LENGTH);
         self.kept.extend(stub);
-        self.steps.push(Step::Skip(length - HEADER_BYTES));
+        self.steps.push(RequestPart::Skip(length - HEADER_BYTES));
         Ok(())
     }
 

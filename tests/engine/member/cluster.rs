@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 use proglog::log::{Header, LogConfig, LogError, NewRecord, Offset, Record};
 use proglog::testing::log::member::{
-    Boundary, Control, Entry, EntryId, MemberLog, Payload, Stored, StoredEntry, StoredPayload,
+    AppendedEntry, Boundary, Control, EntryId, MemberLog, NewEntry, Payload, StoredEntry,
+    StoredPayload,
 };
 
 use super::memory_disk::MemoryDisk;
@@ -64,15 +65,15 @@ impl Request {
                 Payload::Batch { records: &new, expected_offset: *expected_offset }
             }
         };
-        let results = log.append(&[Entry { id, payload }])?;
+        let results = log.append(&[NewEntry { id, payload }])?;
         let stored = self.find_in(log, id)?.expect("the entry that was just appended");
         let payload = &stored.payload;
         let result_holds = match results[..] {
-            [Stored::Control] => matches!(self, Request::Control(_)),
-            [Stored::Void { expected, next }] => {
+            [AppendedEntry::Control] => matches!(self, Request::Control(_)),
+            [AppendedEntry::Void { expected, next }] => {
                 *payload == StoredPayload::Control(Control::Void { expected, next })
             }
-            [Stored::Records { first, next }] => next.0 - first.0 == new.len() as u64,
+            [AppendedEntry::Records { first, next }] => next.0 - first.0 == new.len() as u64,
             _ => false,
         };
         assert!(result_holds, "{results:?} for {stored:?}");

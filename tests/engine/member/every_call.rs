@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use proglog::testing::log::fs::{FileSystem, OsFileSystem};
-use proglog::testing::log::member::{Boundary, Entry, MemberLog, Payload, Vote};
+use proglog::testing::log::member::{Boundary, MemberLog, NewEntry, Payload, Vote};
 use proglog::testing::log::{LogConfig, LogError, NewRecord, Offset, verify_on};
 
 use super::calls::{id, new_member};
@@ -305,7 +305,7 @@ fn a_member_whose_index_had_no_space_is_closed_cleanly() {
     let append = |index, n_records| {
         let records = vec![NewRecord::new(b"x"); n_records];
         let payload = Payload::Batch { records: &records, expected_offset: None };
-        log.append(&[Entry { id: id(index, 1), payload }])
+        log.append(&[NewEntry { id: id(index, 1), payload }])
     };
     for index in 0..10 {
         append(index, 1).expect("a batch");

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use proglog::testing::log::member::{Entry, EntryId, MemberLog, Payload};
+use proglog::testing::log::member::{EntryId, MemberLog, NewEntry, Payload};
 use proglog::testing::log::{
     Header, Log, LogConfig, LogError, LogReader, NewRecord, Offset, TYPE_LOST,
 };
@@ -28,7 +28,7 @@ fn a_received_batch_is_the_one_that_the_leader_stored() {
         store_blank(log, id(0, 3)).expect("an entry");
     }
     let payload = Payload::Batch { records: &new, expected_offset: None };
-    leader.append(&[Entry { id: id(1, 5), payload }]).expect("a batch");
+    leader.append(&[NewEntry { id: id(1, 5), payload }]).expect("a batch");
     let frames = frames_of(&leader, 1);
     receive(&log, id(1, 5), &frames).expect("the leader's batch");
     assert_eq!(parse(&frames), parse(&frames_of(&log, 1)));
@@ -211,7 +211,7 @@ fn the_limits_of_this_node_do_not_apply_to_what_others_have_accepted() {
     let value = [7; 5000];
     let new = [NewRecord::new(&value)];
     let payload = Payload::Batch { records: &new, expected_offset: None };
-    let own = log.append(&[Entry { id: id(1, 3), payload }]);
+    let own = log.append(&[NewEntry { id: id(1, 3), payload }]);
     assert!(matches!(own, Err(LogError::RecordTooLarge { .. })), "{own:?}");
     receive(&log, id(1, 3), &to_frames(&batch(1, 0, &[&value, &value]))).expect("a batch");
     log.sync().expect("a sync");

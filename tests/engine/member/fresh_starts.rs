@@ -7,7 +7,7 @@ use std::sync::Arc;
 use proglog::log::{LogError, LogReader, Offset, Record};
 use proglog::testing::log::fs::{FileSystem, OsFileSystem};
 use proglog::testing::log::member::{
-    Boundary, Control, Entry, Identity, MemberLog, Payload, StoredPayload, Vote,
+    Boundary, Control, MemberLog, NewEntry, NodeIdentity, Payload, StoredPayload, Vote,
 };
 
 use super::calls::{batch, id, receive, seen};
@@ -33,7 +33,7 @@ fn make_old_member(disk: &Disk, dir: &Path) {
     let log = MemberLog::create_on(fs, dir, small_segments(), OLD, &Boundary::default());
     let log = log.expect("a new member");
     log.save_vote(Vote { term: 4, node: Some(3), committed: false }).expect("a vote");
-    let founding = Entry { id: id(0, 0), payload: Payload::Control(members(MANY)) };
+    let founding = NewEntry { id: id(0, 0), payload: Payload::Control(members(MANY)) };
     log.append(&[founding]).expect("an entry");
     for index in 1..=N_RECORDS / 2 {
         let frames = to_frames(&batch(index, 2 * (index - 1), &[b"first", &[7; 400]]));
@@ -59,7 +59,7 @@ fn newest_members(log: &MemberLog) -> Control {
 }
 
 fn assert_new(log: &MemberLog, all: &[Record], what: &str) {
-    let Identity { node, cluster, n_starts } = log.identity();
+    let NodeIdentity { node, cluster, n_starts } = log.identity();
     assert_eq!(((node, cluster), n_starts > 0), (NEW, true), "{what}");
     assert_eq!(newest_members(log), members(ONE), "{what}");
     assert!(seen(log) == all, "{what}: records are missing");

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use proglog::log::{LogConfig, LogReader, NewRecord, Offset, Verdict};
 use proglog::testing::log::member::{
-    Boundary, Control, Entry, EntryId, MemberLog, Payload, Stored, Vote,
+    AppendedEntry, Boundary, Control, EntryId, MemberLog, NewEntry, Payload, Vote,
 };
 
 use crate::format::{assert_same_files, batches, files, golden};
@@ -20,11 +20,11 @@ fn write_member(dir: &Path) {
     let new =
         values.iter().map(|value| NewRecord { timestamp_us: Some(5), ..NewRecord::new(value) });
     let new: Vec<NewRecord<'_>> = new.collect();
-    let control = |index, control| Entry {
+    let control = |index, control| NewEntry {
         id: EntryId { index, term: 1 },
         payload: Payload::Control(control),
     };
-    let batch = |index, records, expected: Option<u64>| Entry {
+    let batch = |index, records, expected: Option<u64>| NewEntry {
         id: EntryId { index, term: 1 },
         payload: Payload::Batch { records, expected_offset: expected.map(Offset) },
     };
@@ -39,7 +39,7 @@ fn write_member(dir: &Path) {
         batch(7, &new[9..], None),
     ];
     let stored = member.append(&entries).expect("entries");
-    assert_eq!(stored[4], Stored::Void { expected: Offset(9), next: Offset(4) });
+    assert_eq!(stored[4], AppendedEntry::Void { expected: Offset(9), next: Offset(4) });
     member.save_vote(Vote { term: 1, node: Some(7), committed: true }).expect("a vote");
     member.purge(EntryId { index: 1, term: 1 }).expect("a purge");
     member.commit(6).expect("a commit");

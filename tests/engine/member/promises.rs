@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use proglog::log::LogError;
 use proglog::testing::log::member::{
-    Boundary, EntryId, MemberLog, Stored, StoredEntry, StoredPayload, Vote,
+    AppendedEntry, Boundary, EntryId, MemberLog, StoredEntry, StoredPayload, Vote,
 };
 
 use super::cluster::{Cluster, ClusterEntry, parse_as_synced};
@@ -69,7 +69,7 @@ impl Promises {
         let last = entries.last().map_or(log.last(), |entry| Some(entry.id()));
         let stored = log.append(&new)?;
         for (stored, entry) in stored.iter().zip(entries) {
-            let Stored::Records { first, next } = stored else { continue };
+            let AppendedEntry::Records { first, next } = stored else { continue };
             assert_eq!((*first, *next), (entry.records[0].record.offset, entry.next_offset));
         }
         assert_eq!((stored.len(), log.last()), (new.len(), last));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::thread;
 
 use proglog::log::{LogConfig, NewRecord};
-use proglog::testing::log::member::{Boundary, Entry, EntryId, MemberLog, Payload};
+use proglog::testing::log::member::{Boundary, EntryId, MemberLog, NewEntry, Payload};
 
 use super::calls::{batch, id, receive, store_blank};
 use super::memory_disk::{End, MemoryDisk};
@@ -125,7 +125,7 @@ fn after_a_failed_truncation_no_entry_is_accepted_and_lost() {
     log.undo_after(Some(10)).expect_err("nor can it now");
     assert!(!disk.is_to_fail());
     let payload = Payload::Batch { records: &[NewRecord::new(b"new")], expected_offset: None };
-    let appended = log.append(&[Entry { id: id(11, 4), payload }]);
+    let appended = log.append(&[NewEntry { id: id(11, 4), payload }]);
     let is_acknowledged = appended.and_then(|_| log.sync()).is_ok();
     drop(log);
     let log = MemberLog::open(&dir.path(), small_segments()).expect("a member");

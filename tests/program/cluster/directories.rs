@@ -7,7 +7,7 @@ use std::time::{Duration, SystemTime};
 
 use proglog::log::{LogConfig, NewRecord, Verdict, verify};
 use proglog::testing::cluster::{Node, Seeds};
-use proglog::testing::log::member::{Boundary, Entry, EntryId, MemberLog, Payload, Vote};
+use proglog::testing::log::member::{Boundary, EntryId, MemberLog, NewEntry, Payload, Vote};
 use proglog::testing::service::ClusterChange;
 
 use crate::nodes::{Nodes, config, listen};
@@ -89,7 +89,7 @@ async fn an_old_folder_raft_is_noticed_by_the_term_of_newer_records() {
     let old: Vec<_> = old.map(|path| (fs::read(&path).expect("a file"), path)).collect();
     log.save_vote(Vote { term: 3, node: Some(3), committed: true }).expect("a vote");
     let payload = Payload::Batch { records: &[NewRecord::new(b"x")], expected_offset: None };
-    log.append(&[Entry { id: EntryId { index: 0, term: 3 }, payload }]).expect("an entry");
+    log.append(&[NewEntry { id: EntryId { index: 0, term: 3 }, payload }]).expect("an entry");
     drop(log);
     old.iter().for_each(|(bytes, path)| fs::write(path, bytes).expect("a file"));
 

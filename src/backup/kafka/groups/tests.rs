@@ -21,7 +21,7 @@ fn empty_log() -> LogEntry {
 }
 
 fn copy(log: &LogEntry, groups: &Groups, now_us: u64) -> LogEntry {
-    Offsets::of(groups, now_us).apply(log, END, &mut Notes::default())
+    ReportedOffsets::of(groups, now_us).apply(log, END, &mut Notes::default())
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn what_a_cursor_cannot_hold_is_named() {
     let groups =
         listed([group("", 1, ""), group("ahead", 101, ""), group("wordy", 2, &"m".repeat(4097))]);
     let mut notes = Notes::default();
-    let log = Offsets::of(&groups, 0).apply(&empty_log(), END, &mut notes);
+    let log = ReportedOffsets::of(&groups, 0).apply(&empty_log(), END, &mut notes);
     let cursors = Vec::from_iter(log.cursors().map(|it| (&*it.name, it.offset, it.note.len())));
     assert_eq!(cursors, [("ahead", END, 0), ("wordy", Offset(2), 0)]);
     assert_eq!(notes.take().len(), 3);

@@ -30,12 +30,12 @@ fn copy_of(
 ) -> (LogEntry, String) {
     let defaults = DEFAULTS.into_iter().filter(|(name, _)| given.iter().all(|it| it.0 != *name));
     let all = defaults.map(|(name, value)| (name, value, BuiltIn)).chain(given.iter().copied());
-    let setting = |(name, value, source): (&str, &str, _)| Setting {
+    let setting = |(name, value, source): (&str, &str, _)| KafkaSetting {
         name: name.to_owned(),
         value: Some(value.to_owned()),
         source,
     };
-    let topic = Topic {
+    let topic = KafkaTopic {
         name: "t".to_owned(),
         id: None,
         is_internal: false,

@@ -16,7 +16,7 @@ use crate::backup::restore::doubles::Doubles;
 use crate::backup::restore::error::RestoreError;
 use crate::backup::restore::options::Options;
 use crate::backup::restore::placement::Placement;
-use crate::backup::restore::plan::Plan;
+use crate::backup::restore::plan::RestorePlan;
 use crate::backup::restore::server::Server;
 use crate::backup::restore::transfer::{Destination, Sent};
 use crate::client::ClientError;
@@ -31,7 +31,7 @@ use crate::log::{
 use crate::service::Retention;
 use crate::text::time::now_us;
 
-pub(crate) struct Topic<'a> {
+pub(crate) struct ReplacedTopic<'a> {
     pub(crate) name: LogName,
     backup: SourceDir<'a>,
     /// The backup's and the live topic's logs, by partition.
@@ -71,14 +71,14 @@ enum Relation {
     CreatedAgain(Placement),
 }
 
-impl<'a> Topic<'a> {
+impl<'a> ReplacedTopic<'a> {
     /// Finds out how the live topic relates to the backup's `sources`.
     pub(super) fn compare(
         server: &'a dyn Server,
         backup: SourceDir<'a>,
         mut sources: Vec<SourceLog>,
         options: &Options,
-    ) -> Result<Topic<'a>, RestoreError> {
+    ) -> Result<ReplacedTopic<'a>, RestoreError> {
         let name = sources[0].entry.name.topic_name();
         let mut live = LiveLog::of_topic(server, &name)?;
         let has_history = has_history(backup, &sources, &mut live)?;
@@ -101,7 +101,7 @@ impl<'a> Topic<'a> {
         };
 
         let keeps_offsets = matches!(relation, Relation::Continues(_));
-        Ok(Topic {
+        Ok(ReplacedTopic {
             schema_ids: SchemaIds::read(backup, &sources[0], keeps_offsets)?,
             name,
             backup,
@@ -209,7 +209,7 @@ impl<'a> Topic<'a> {
 
     /// Whether the live topic is the one that the backup has copied, and lacks only what its retention or its compaction
     /// removes.
-    pub(super) fn is_intact(&mut self, plan: &Plan<'_>) -> Result<bool, RestoreError> {
+    pub(super) fn is_intact(&mut self, plan: &RestorePlan<'_>) -> Result<bool, RestoreError> {
         if !self.has_same_ids()
             || self.has_deleted_files
             || self.live.iter().any(|log| log.first_lost.is_some())
@@ -234,7 +234,8 @@ impl<'a> Topic<'a> {
         Ok(self.count_superseded(&starts)?.is_some())
     }
 
-    /// Looks for damage in the live records that [`Topic::lacks_records`] hasn't read, since the backup lacks them.
+    /// Looks for damage in the live records that [`ReplacedTopic::lacks_records`] hasn't read, since the backup lacks
+    /// them.
     pub(super) fn find_damage(&self) -> Result<Option<RestoreError>, RestoreError> {
         for (number, live) in self.live.iter().enumerate() {
             let Range { start, end } = live.readable;
@@ -343,7 +344,11 @@ impl<'a> Topic<'a> {
     }
 
     /// Takes this topic's logs from those that were staged as they were planned.
-    pub(super) fn adopt(&mut self, staged: &mut impl Iterator<Item = Sent>, plan: &Plan<'_>) {
+    pub(super) fn adopt(
+        &mut self,
+        staged: &mut impl Iterator<Item = Sent>,
+        plan: &RestorePlan<'_>,
+    ) {
         let keeps_offsets = self.keeps_offsets();
         let n_logs = if keeps_offsets { self.live.len() } else { self.sources.len() };
         self.server_limit = plan.server_limit();
@@ -462,7 +467,7 @@ impl<'a> Topic<'a> {
             check_same(&step.merged, live)?;
             self.n_superseded += step.n_superseded(compacts);
 
-            let Step { merged, live_frames, is_damaged, .. } = step;
+            let MergeStep { merged, live_frames, is_damaged, .. } = step;
             let Merged { head, frames, n_filled, n_own, n_shared, .. } = merged;
             if is_damaged {
                 self.n_emptied += head.end.since(head.start) - n_filled;
@@ -641,7 +646,7 @@ impl NewLimits {
     /// Unless `counts_alike`, the live records may count more in the new log, so that even the same size limit is
     /// stricter. They may gather in fewer partitions, or have counted nothing while they waited to be packed.
     pub(super) fn of(
-        plan: &Plan<'_>,
+        plan: &RestorePlan<'_>,
         new: &LogEntry,
         live: &LogSettings,
         counts_alike: bool,
@@ -689,7 +694,7 @@ fn if_stricter<T: Copy + Ord>(new: Option<T>, before: Option<T>) -> Option<T> {
 const MAX_SINGLE_TRIES: u64 = 100_000;
 
 /// A merged chunk, and what the live log has at its offsets.
-pub(super) struct Step {
+pub(super) struct MergeStep {
     pub(super) merged: Merged,
     /// The live frames that were read. They may reach beyond the chunk.
     pub(super) live_frames: Vec<u8>,
@@ -699,7 +704,7 @@ pub(super) struct Step {
     is_intact: bool,
 }
 
-impl Step {
+impl MergeStep {
     /// The number of filled records that compaction has removed, and would remove again from a log that `compacts`.
     pub(super) const fn n_superseded(&self, compacts: bool) -> u64 {
         if compacts && self.is_intact { self.merged.n_filled } else { 0 }
@@ -713,7 +718,7 @@ fn merge_next(
     live: &mut LiveLog<'_>,
     mut range: Range<Offset>,
     compacts: bool,
-) -> Result<Step, RestoreError> {
+) -> Result<MergeStep, RestoreError> {
     let start = range.start;
     let is_removed = start < live.found.lowest;
     if is_removed {
@@ -755,7 +760,7 @@ fn merge_next(
     if !is_intact || merged.n_filled > 0 {
         live.holes_end = live.holes_end.max(merged.head.end);
     }
-    Ok(Step { merged, live_frames: of_live.1, is_damaged, is_intact })
+    Ok(MergeStep { merged, live_frames: of_live.1, is_damaged, is_intact })
 }
 
 /// The end of the covered offsets that are damaged like the first one.

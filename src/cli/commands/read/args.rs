@@ -374,17 +374,17 @@ pub(super) struct RangeArgs {
     /// Print only the last N matches, the oldest first; with --cursor, the same as --offset -N [default: 10]
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "10")]
     #[arg(allow_negative_numbers = true, value_parser = tail)]
-    tail: Option<Tail>,
+    tail: Option<TailLength>,
 
     /// Like --tail [default: 1]
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "1")]
     #[arg(allow_negative_numbers = true, value_parser = tail, conflicts_with = "tail")]
-    last: Option<Tail>,
+    last: Option<TailLength>,
 }
 
 /// The value of `--tail`.
 #[derive(Clone, Copy, Debug)]
-enum Tail {
+enum TailLength {
     Last(u64),
     /// `+N` starts with the Nth record, as for `tail`.
     From(u64),
@@ -398,13 +398,13 @@ fn until(text: &str) -> Result<TimeLimit, String> {
     TimeLimit::until(text, local_time::zone)
 }
 
-fn tail(text: &str) -> Result<Tail, String> {
+fn tail(text: &str) -> Result<TailLength, String> {
     let number = text.strip_prefix('-').unwrap_or(text).parse::<u64>();
     let number = number.map_err(|_| "use a number of records, such as 10".to_owned())?;
     Ok(if text.starts_with('+') {
-        Tail::From(number.saturating_sub(1))
+        TailLength::From(number.saturating_sub(1))
     } else {
-        Tail::Last(number)
+        TailLength::Last(number)
     })
 }
 
@@ -417,8 +417,8 @@ impl RangeArgs {
     /// The number of matches that `--tail` asks for.
     pub(super) fn n_last(&self) -> Option<u64> {
         match self.tail.or(self.last)? {
-            Tail::Last(n_records) => Some(n_records),
-            Tail::From(_) => None,
+            TailLength::Last(n_records) => Some(n_records),
+            TailLength::From(_) => None,
         }
     }
 
@@ -449,8 +449,8 @@ impl RangeArgs {
         }
 
         match self.tail.or(self.last) {
-            Some(Tail::From(offset)) => join(spec, OffsetSpec::From(offset), "--tail"),
-            Some(Tail::Last(n_records)) if has_cursor => {
+            Some(TailLength::From(offset)) => join(spec, OffsetSpec::From(offset), "--tail"),
+            Some(TailLength::Last(n_records)) if has_cursor => {
                 join(spec, OffsetSpec::Newest(n_records), "--tail with a cursor")
             }
             _ => Ok(spec),

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::mem;
 use std::ops::Range;
 
-use super::filter_args::{ContextSize, Verdict};
+use super::filter_args::{ContextSize, FilterVerdict};
 use crate::log::{Offset, RecordRef};
 
 /// Records as they are to be printed.
@@ -57,7 +57,7 @@ impl Buffer {
     }
 
     /// Adds a record whose text is the end of the buffer's, from `start` on.
-    pub(super) fn add(&mut self, record: &RecordRef<'_>, verdict: Verdict, start: usize) {
+    pub(super) fn add(&mut self, record: &RecordRef<'_>, verdict: FilterVerdict, start: usize) {
         let time_us = record.timestamp_us.unwrap_or(0);
         if verdict.is_undecoded {
             self.push(time_us, record.offset, Role::Undecoded, self.text.len(), false);
@@ -103,7 +103,7 @@ impl Surroundings {
     pub(super) fn add(
         &mut self,
         record: &RecordRef<'_>,
-        verdict: Verdict,
+        verdict: FilterVerdict,
         text: &mut Vec<u8>,
         buffer: &mut Buffer,
     ) {

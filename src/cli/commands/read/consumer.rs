@@ -9,27 +9,27 @@ use std::os::fd::AsFd;
 
 use super::chomp::chomped;
 use super::command::{CommandFailure, CommandInput};
-use super::reader::Reader;
+use super::reader::RecordReader;
 use crate::cli::reporting::failure::Failure;
 
 /// The stored offsets of a cursor or a group.
-pub(super) trait Offsets {
+pub(super) trait ConsumerOffsets {
     /// Moves them to the reader's positions.
-    fn commit(&mut self, reader: &Reader<'_>) -> Result<(), Failure>;
+    fn commit(&mut self, reader: &RecordReader<'_>) -> Result<(), Failure>;
 
     /// The failure for a command that hasn't consumed the reader's last batch.
-    fn command_failed(&mut self, command: CommandFailure, reader: &Reader<'_>) -> Failure;
+    fn command_failed(&mut self, command: CommandFailure, reader: &RecordReader<'_>) -> Failure;
 
     /// Fails after a wait if the reader may no longer move them.
-    fn check(&self, _: &Reader<'_>) -> Result<(), Failure> {
+    fn check(&self, _: &RecordReader<'_>) -> Result<(), Failure> {
         Ok(())
     }
 }
 
 /// Prints the reader's records, or feeds them to the command.
 pub(super) fn consume(
-    reader: &mut Reader<'_>,
-    offsets: &mut dyn Offsets,
+    reader: &mut RecordReader<'_>,
+    offsets: &mut dyn ConsumerOffsets,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
     let source = reader.source;

@@ -4,10 +4,10 @@ use std::io::Write;
 
 use super::args::note_overridden_start;
 use super::command::CommandFailure;
-use super::consumer::{Offsets, consume};
+use super::consumer::{ConsumerOffsets, consume};
 use super::printer::Written;
-use super::reader::Reader;
-use super::source::Source;
+use super::reader::RecordReader;
+use super::source::ReadSource;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::quoted;
 use crate::error::StableCode;
@@ -22,8 +22,8 @@ struct Cursor<'a> {
 }
 
 /// Prints the records from the cursor on, or feeds them to the command.
-pub(super) fn read(source: &Source<'_>, name: &str, out: &mut dyn Write) -> anyhow::Result<()> {
-    let Source { args, context, target, .. } = source;
+pub(super) fn read(source: &ReadSource<'_>, name: &str, out: &mut dyn Write) -> anyhow::Result<()> {
+    let ReadSource { args, context, target, .. } = source;
     let log = target.log_for_cursors(&context.log)?;
     let found = target.cursors(&log, Some(name))?.pop().map(|status| status.cursor);
     // Each run would deliver the same records, and only then fail to move the cursor.
@@ -36,10 +36,10 @@ pub(super) fn read(source: &Source<'_>, name: &str, out: &mut dyn Write) -> anyh
         note_overridden_start(args, &format!("the cursor {name}"), &command, context);
         // A cursor that isn't in its log is never moved silently.
         target.resolve(&log, OffsetSpec::From(offset.0)).map_err(|it| cursor.advise(it))?;
-        reader = Reader::of_logs(source, vec![log], args.offset_without_start())?;
+        reader = RecordReader::of_logs(source, vec![log], args.offset_without_start())?;
         reader.partitions[0].start_at(offset);
     } else {
-        reader = Reader::of_logs(source, vec![log], args.offset)?;
+        reader = RecordReader::of_logs(source, vec![log], args.offset)?;
         reader.start_time_us = args.start_time_us();
         // After a failure the next run has to start here, too, wherever `--offset` points by then.
         cursor.commit(&reader)?;
@@ -66,7 +66,7 @@ impl Cursor<'_> {
         ))
     }
 
-    fn move_to(&mut self, offset: Offset, reader: &Reader<'_>) -> Result<(), Failure> {
+    fn move_to(&mut self, offset: Offset, reader: &RecordReader<'_>) -> Result<(), Failure> {
         // A new cursor that waits for its start time isn't stored yet: it would forget that time.
         let is_waiting = self.stored.is_none()
             && reader.written.n_records == 0
@@ -81,13 +81,13 @@ impl Cursor<'_> {
     }
 }
 
-impl Offsets for Cursor<'_> {
-    fn commit(&mut self, reader: &Reader<'_>) -> Result<(), Failure> {
+impl ConsumerOffsets for Cursor<'_> {
+    fn commit(&mut self, reader: &RecordReader<'_>) -> Result<(), Failure> {
         self.move_to(reader.partitions[0].position(), reader)
     }
 
     /// Leaves the cursor at the first record that the command got, so that `+1` skips that one also after a filter.
-    fn command_failed(&mut self, command: CommandFailure, reader: &Reader<'_>) -> Failure {
+    fn command_failed(&mut self, command: CommandFailure, reader: &RecordReader<'_>) -> Failure {
         let CommandFailure { message, has_run } = command;
         let failure = |message| Failure::new(StableCode::CommandFailed, message);
         if !has_run {

@@ -88,14 +88,14 @@ pub(super) struct ContextSize {
 
 /// What the conditions on a decoded record have found.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Verdict {
+pub(super) struct FilterVerdict {
     pub(super) is_match: bool,
     /// Whether they have seen bytes where they need JSON.
     pub(super) is_undecoded: bool,
 }
 
-impl Verdict {
-    pub(super) const MATCH: Verdict = Verdict { is_match: true, is_undecoded: false };
+impl FilterVerdict {
+    pub(super) const MATCH: FilterVerdict = FilterVerdict { is_match: true, is_undecoded: false };
 }
 
 impl FilterArgs {

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use super::args::note_overridden_start;
 use super::command::CommandFailure;
-use super::consumer::{Offsets, consume};
-use super::merge::Partition;
-use super::reader::{Reader, describe};
-use super::source::Source;
+use super::consumer::{ConsumerOffsets, consume};
+use super::merge::MergedPartition;
+use super::reader::{RecordReader, describe};
+use super::source::ReadSource;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
@@ -24,7 +24,7 @@ use crate::text::time::now_us;
 
 /// Prints the records from the group's offsets on, or feeds them to the command.
 pub(super) fn read(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     group: &str,
     name: &LogName,
     out: &mut dyn Write,
@@ -43,7 +43,7 @@ pub(super) fn read(
 
     // A partition that was added later is read from its start, even with `--offset end`.
     let spec = if offsets.is_empty() { args.offset } else { args.offset_without_start() };
-    let mut reader = Reader::of_topic(source, &topic, spec)?;
+    let mut reader = RecordReader::of_topic(source, &topic, spec)?;
     if matches!(spec, OffsetSpec::Start | OffsetSpec::Times { from: None, .. }) {
         for (partition, log) in reader.partitions.iter_mut().zip(&topic.logs) {
             partition.start_at(offsets.start_in(log)?);
@@ -55,12 +55,12 @@ pub(super) fn read(
     consume(&mut reader, &mut offsets, out)
 }
 
-impl Offsets for GroupOffsets<'_> {
-    fn commit(&mut self, reader: &Reader<'_>) -> Result<(), Failure> {
+impl ConsumerOffsets for GroupOffsets<'_> {
+    fn commit(&mut self, reader: &RecordReader<'_>) -> Result<(), Failure> {
         GroupOffsets::commit(self, &reader.partitions)
     }
 
-    fn command_failed(&mut self, command: CommandFailure, reader: &Reader<'_>) -> Failure {
+    fn command_failed(&mut self, command: CommandFailure, reader: &RecordReader<'_>) -> Failure {
         let failure = |input: &str, advice: &str| {
             let message = format!("{}{input}; the group stays before this batch", command.message);
             Failure::new(StableCode::CommandFailed, message)
@@ -88,7 +88,7 @@ impl Offsets for GroupOffsets<'_> {
         .field("offset", offset.0)
     }
 
-    fn check(&self, reader: &Reader<'_>) -> Result<(), Failure> {
+    fn check(&self, reader: &RecordReader<'_>) -> Result<(), Failure> {
         self.check_inactive(&reader.partitions[0])
     }
 }
@@ -137,7 +137,7 @@ impl<'a> GroupOffsets<'a> {
     }
 
     /// Fails if members have joined. The partition only keeps the request small.
-    pub(super) fn check_inactive(&self, any: &Partition) -> Result<(), Failure> {
+    pub(super) fn check_inactive(&self, any: &MergedPartition) -> Result<(), Failure> {
         self.look_up(Some(any.number())).map(drop)
     }
 
@@ -167,7 +167,7 @@ impl<'a> GroupOffsets<'a> {
     }
 
     /// Commits where the reader starts, and makes the topic one of the group's.
-    pub(super) fn begin(&mut self, partitions: &[Partition]) -> Result<(), Failure> {
+    pub(super) fn begin(&mut self, partitions: &[MergedPartition]) -> Result<(), Failure> {
         let first = &partitions[0];
         match self.commit(partitions) {
             // Stored rules allow no plain cursors, so a new group has to get its topic first.
@@ -180,7 +180,7 @@ impl<'a> GroupOffsets<'a> {
     }
 
     /// Makes the topic one of the group's. Only a reset does that; until then, its offsets are plain cursors.
-    fn claim_topic(&self, first: &Partition) -> Result<(), Failure> {
+    fn claim_topic(&self, first: &MergedPartition) -> Result<(), Failure> {
         let topics = match self.target.group(self.group) {
             Err(failure) if failure.code == StableCode::NoSuchGroup => Vec::new(),
             group => group?.summary.topics,
@@ -191,14 +191,14 @@ impl<'a> GroupOffsets<'a> {
         self.reset(first, ResetTo::Shift(0))
     }
 
-    fn reset(&self, partition: &Partition, to: ResetTo) -> Result<(), Failure> {
+    fn reset(&self, partition: &MergedPartition, to: ResetTo) -> Result<(), Failure> {
         let options =
             ResetOptions { to, partition: Some(partition.number()), dry_run: false, force: false };
         self.target.reset_group(self.group, self.topic, options).map(drop)
     }
 
     /// Commits the position of each partition that has moved, or that has no offset yet.
-    pub(super) fn commit(&mut self, partitions: &[Partition]) -> Result<(), Failure> {
+    pub(super) fn commit(&mut self, partitions: &[MergedPartition]) -> Result<(), Failure> {
         let is_renewal_due = self.last_commit.is_none_or(|last| last.elapsed() >= RENEWAL_INTERVAL);
         let mut updates = Vec::new();
         for partition in partitions {

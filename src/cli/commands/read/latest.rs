@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::io::Write;
 use std::ops::Range;
 
-use super::filter_args::Verdict;
-use super::source::{Place, Source};
+use super::filter_args::FilterVerdict;
+use super::source::{MergePlace, ReadSource};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
 use crate::cli::reporting::output::counted;
@@ -17,11 +17,11 @@ use crate::log::{LogEntry, LogName, LogSummary, Offset, RecordRef};
 use crate::records::filter::RecordFilter;
 
 /// Appends a record to a buffer, as it is to be printed.
-type Render<'a> = &'a dyn Fn(&RecordRef<'_>, &mut Vec<u8>) -> Result<Verdict, Failure>;
+type Render<'a> = &'a dyn Fn(&RecordRef<'_>, &mut Vec<u8>) -> Result<FilterVerdict, Failure>;
 
 /// The newest record of each key in the logs scanned so far.
 pub(super) struct Latest<'a> {
-    source: &'a Source<'a>,
+    source: &'a ReadSource<'a>,
     filter: RecordFilter,
     /// The partition of each log that was scanned.
     partitions: Vec<u32>,
@@ -44,9 +44,9 @@ struct Keys {
 
 #[derive(Default)]
 struct Newest {
-    place: Place,
+    place: MergePlace,
     /// No match for a delete marker, and for a record that the filter rejects.
-    verdict: Verdict,
+    verdict: FilterVerdict,
     text: Vec<u8>,
     /// The first partition in which the key was found, and whether it was found in another one, too.
     first_partition: Option<u32>,
@@ -54,7 +54,7 @@ struct Newest {
 }
 
 impl<'a> Latest<'a> {
-    pub(super) fn new(source: &'a Source<'a>) -> Latest<'a> {
+    pub(super) fn new(source: &'a ReadSource<'a>) -> Latest<'a> {
         Latest {
             source,
             filter: source.args.filter.stored().cloned().unwrap_or_default(),
@@ -90,7 +90,7 @@ impl<'a> Latest<'a> {
     /// Compaction may remove a record during the scan, for a successor beyond the scan's end. So after a scan with a
     /// gap, another one reads what was appended meanwhile.
     fn scan_to_end(&mut self, log: &LogEntry, render: Render<'_>) -> Result<Offset, Failure> {
-        let Source { args, context, target, has_skipped, .. } = self.source;
+        let ReadSource { args, context, target, has_skipped, .. } = self.source;
         let LogOffsets { mut offsets, stop, first_lost, .. } = target.bounds(log, Offset(0))?;
         if let Some(first) = first_lost
             && log.settings.compact
@@ -175,12 +175,12 @@ impl<'a> Latest<'a> {
             self.first_split.get_or_insert_with(|| (key.to_vec(), first, partition));
         }
         let time_us = record.timestamp_us.unwrap_or(0);
-        let place = Place { time_us, index, offset: record.offset };
+        let place = MergePlace { time_us, index, offset: record.offset };
         if newest.place.index != index && place < newest.place {
             return Ok(());
         }
         newest.place = place;
-        newest.verdict = Verdict::default();
+        newest.verdict = FilterVerdict::default();
         // A reused buffer would keep the memory of each key's longest value, even of a deleted key.
         newest.text = Vec::new();
         if !record.is_delete_marker() && self.filter.matches(record) {

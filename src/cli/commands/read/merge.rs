@@ -10,9 +10,9 @@ use std::io;
 use std::ops::Range;
 
 use super::buffer::{Buffer, Buffered, Role, Surroundings};
-use super::filter_args::Verdict;
+use super::filter_args::FilterVerdict;
 use super::renderer::Renderer;
-use super::source::Source;
+use super::source::ReadSource;
 use super::tail;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::ScanRequest;
@@ -35,7 +35,7 @@ const MAX_STEP_GROWTH: u64 = 8;
 const QUIET_OFFSETS: u64 = 8192;
 
 /// One of the logs that are read.
-pub(super) struct Partition {
+pub(super) struct MergedPartition {
     pub(super) log: LogEntry,
     pub(super) renderer: Renderer,
     /// The offsets behind the buffer that can be read now.
@@ -60,14 +60,18 @@ pub(super) struct Partition {
 
 /// The source of a merge, and what it selects.
 pub(super) struct Merge<'a> {
-    pub(super) source: &'a Source<'a>,
+    pub(super) source: &'a ReadSource<'a>,
     /// Whether the caller only needs the order of all records. They then have no text, and damage is skipped silently.
     pub(super) only_orders: bool,
 }
 
-impl Partition {
-    pub(super) fn new(source: &Source<'_>, log: LogEntry, unread: Range<Offset>) -> Partition {
-        Partition {
+impl MergedPartition {
+    pub(super) fn new(
+        source: &ReadSource<'_>,
+        log: LogEntry,
+        unread: Range<Offset>,
+    ) -> MergedPartition {
+        MergedPartition {
             renderer: source.renderer(&log),
             log,
             limit: None,
@@ -124,7 +128,7 @@ impl Merge<'_> {
     /// partition, the record and its text. Of records with the same time, that of the lower index comes first.
     pub(super) fn run(
         &self,
-        partitions: &mut [Partition],
+        partitions: &mut [MergedPartition],
         mut emit: impl FnMut(usize, &Buffered, &[u8]) -> io::Result<bool>,
     ) -> anyhow::Result<()> {
         let share =
@@ -162,7 +166,7 @@ impl Merge<'_> {
     /// The time of a partition's next record, if there is one. Adds the buffer to `held_bytes`, or drops it.
     fn peek(
         &self,
-        partition: &mut Partition,
+        partition: &mut MergedPartition,
         share: usize,
         held_bytes: &mut usize,
     ) -> Result<Option<u64>, Failure> {
@@ -181,7 +185,7 @@ impl Merge<'_> {
     }
 
     /// Scans until the buffer has a record, or the partition has no more.
-    fn fill(&self, partition: &mut Partition, share: usize) -> Result<(), Failure> {
+    fn fill(&self, partition: &mut MergedPartition, share: usize) -> Result<(), Failure> {
         while partition.buffer.records.is_empty() {
             partition.buffer = Buffer::default();
             self.skip_to_next_match(partition)?;
@@ -195,8 +199,9 @@ impl Merge<'_> {
 
     /// With context: passes a long stretch without a match at the speed of a search. The record before the next match's
     /// context is read, too, so that the surroundings see that something is left out.
-    fn skip_to_next_match(&self, partition: &mut Partition) -> Result<(), Failure> {
-        let Partition { log, unread, surroundings: Some(surroundings), .. } = partition else {
+    fn skip_to_next_match(&self, partition: &mut MergedPartition) -> Result<(), Failure> {
+        let MergedPartition { log, unread, surroundings: Some(surroundings), .. } = partition
+        else {
             return Ok(());
         };
         let is_quiet = unread.start.since(surroundings.quiet_from) >= QUIET_OFFSETS;
@@ -222,8 +227,8 @@ impl Merge<'_> {
         Ok(())
     }
 
-    fn scan(&self, partition: &mut Partition, share: usize) -> Result<(), Failure> {
-        let Partition { log, renderer, unread, surroundings, step, buffer, .. } = partition;
+    fn scan(&self, partition: &mut MergedPartition, share: usize) -> Result<(), Failure> {
+        let MergedPartition { log, renderer, unread, surroundings, step, buffer, .. } = partition;
         let args = self.source.args;
         let span = args.filter.span();
         let (filter, n_offsets) = match surroundings {
@@ -288,7 +293,8 @@ fn add(
 ) -> Result<bool, Failure> {
     let n_records = buffer.records.len();
     let start = buffer.text.len();
-    let verdict = renderer.map_or(Ok(Verdict::MATCH), |it| it.render(record, &mut buffer.text))?;
+    let verdict =
+        renderer.map_or(Ok(FilterVerdict::MATCH), |it| it.render(record, &mut buffer.text))?;
     buffer.add(record, verdict, start);
     let fits = buffer.n_bytes() <= share || n_records == 0;
     if !fits {
@@ -304,10 +310,10 @@ fn judge(
     renderer: &Renderer,
     filter: Option<&RecordFilter>,
     text: &mut Vec<u8>,
-) -> Result<Verdict, Failure> {
+) -> Result<FilterVerdict, Failure> {
     text.clear();
     let verdict = renderer.render(record, text)?;
-    Ok(if filter.is_none_or(|it| it.matches(record)) { verdict } else { Verdict::default() })
+    Ok(if filter.is_none_or(|it| it.matches(record)) { verdict } else { FilterVerdict::default() })
 }
 
 #[cfg(test)]
@@ -348,11 +354,11 @@ mod tests {
         let args = Read::parse_from(["read", "--format", &"%v".repeat(N_COPIES)]).args;
         let context = Context::default();
         let target = Target::directory(dir.path());
-        let source = Source::new(&args, &context, target, Stop::default(), Vec::new());
+        let source = ReadSource::new(&args, &context, target, Stop::default(), Vec::new());
         let catalog = set.list().expect("a catalog");
         let partitions = || {
             let logs = names.iter().map(|name| catalog.get(name).expect("a log").clone());
-            Vec::from_iter(logs.map(|log| Partition::new(&source, log, Offset(0)..Offset(2))))
+            Vec::from_iter(logs.map(|log| MergedPartition::new(&source, log, Offset(0)..Offset(2))))
         };
         let merge = Merge { source: &source, only_orders: false };
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use super::filter_args::{FilterArgs, Verdict};
+use super::filter_args::{FilterArgs, FilterVerdict};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
@@ -54,11 +54,11 @@ impl Decoder {
         _: Option<u32>,
         _: u8,
         _: &mut Vec<u8>,
-    ) -> Result<Verdict, Failure> {
+    ) -> Result<FilterVerdict, Failure> {
         match *self {}
     }
 
-    pub(super) fn judge(&self, _: &RecordRef<'_>) -> Result<Verdict, Failure> {
+    pub(super) fn judge(&self, _: &RecordRef<'_>) -> Result<FilterVerdict, Failure> {
         match *self {}
     }
 

@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use super::buffer::Surroundings;
-use super::merge::{Merge, Partition};
-use super::source::{Place, Source};
+use super::merge::{Merge, MergedPartition};
+use super::source::{MergePlace, ReadSource};
 use super::tail::{self, TailSearch};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::log_failure::REMOVED;
@@ -16,11 +16,11 @@ use crate::text::time::now_us;
 
 /// Resolves `spec` in a log. `follows` says whether the read will wait for more records.
 pub(super) fn of_log(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     log: LogEntry,
     spec: OffsetSpec,
     follows: bool,
-) -> Result<Partition, Failure> {
+) -> Result<MergedPartition, Failure> {
     let args = source.args;
     let resolved = source.target.resolve_as(&log, spec, args.span_end(), now_us());
     let Resolved { range, stable_offset, stop } = resolved.map_err(|failure| {
@@ -31,7 +31,7 @@ pub(super) fn of_log(
     let is_final = |to: &Offset| {
         !follows || args.end_time_us().is_none() || (args.commits() && *to < stable_offset)
     };
-    let mut partition = Partition::new(source, log, range.from..stable_offset);
+    let mut partition = MergedPartition::new(source, log, range.from..stable_offset);
     partition.limit = range.to.filter(is_final);
     partition.unread.end = partition.end_at(stable_offset);
     partition.stop = stop;
@@ -40,11 +40,11 @@ pub(super) fn of_log(
 
 /// Like [`of_log`], for a log of a topic. Its summary spares a request for each partition.
 pub(super) fn of_summary(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     log: &LogSummary,
     spec: OffsetSpec,
     follows: bool,
-) -> Result<Partition, Failure> {
+) -> Result<MergedPartition, Failure> {
     let Range { start, end } = source.target.offsets(log)?;
     let start = match spec {
         OffsetSpec::Times { .. } => return of_log(source, entry_of(log), spec, follows),
@@ -52,7 +52,7 @@ pub(super) fn of_summary(
         OffsetSpec::Newest(n_records) => log.gaps.go_back(end, n_records).max(start),
         _ => start,
     };
-    let mut partition = Partition::new(source, entry_of(log), start..end);
+    let mut partition = MergedPartition::new(source, entry_of(log), start..end);
     partition.stop = source.target.stop(log);
     Ok(partition)
 }
@@ -76,22 +76,22 @@ fn advise(failure: Failure) -> Failure {
 /// Leaves the newest `n_records` of all partitions unread; filters select among those. `gaps` has those of each
 /// partition. Returns a place before which no record is among them.
 pub(super) fn keep_newest(
-    source: &Source<'_>,
-    partitions: &mut [Partition],
+    source: &ReadSource<'_>,
+    partitions: &mut [MergedPartition],
     gaps: &[GapList],
     n_records: u64,
-) -> anyhow::Result<Place> {
+) -> anyhow::Result<MergePlace> {
     let count = |index: usize, offsets: Range<Offset>| u128::from(gaps[index].n_records(offsets));
     let mut starts = Vec::from_iter(partitions.iter().map(|partition| partition.unread.start));
     let mut n_kept: u128 =
         partitions.iter().enumerate().map(|(index, it)| count(index, it.unread.clone())).sum();
-    let mut first_wanted = Place::default();
+    let mut first_wanted = MergePlace::default();
     if n_kept > n_records.into() {
         Merge { source, only_orders: true }.run(partitions, |index, record, _| {
             let offset = record.offset.next();
             n_kept -= count(index, starts[index]..offset);
             starts[index] = offset;
-            first_wanted = Place { time_us: record.time_us, index, offset };
+            first_wanted = MergePlace { time_us: record.time_us, index, offset };
             Ok(n_kept > n_records.into())
         })?;
     }
@@ -104,13 +104,13 @@ pub(super) fn keep_newest(
 /// Leaves only the last `n_matches` of all partitions unread, with their context. Returns a place before which no
 /// record could be among those matches.
 pub(super) fn keep_last_matches(
-    source: &Source<'_>,
-    partitions: &mut [Partition],
+    source: &ReadSource<'_>,
+    partitions: &mut [MergedPartition],
     n_matches: u64,
-) -> Result<Place, Failure> {
+) -> Result<MergePlace, Failure> {
     let filters = &source.args.filter;
     let mut search = TailSearch::new(source, filters.stored(), n_matches);
-    for Partition { log, unread, renderer, .. } in &*partitions {
+    for MergedPartition { log, unread, renderer, .. } in &*partitions {
         search.add_log(log, unread.clone(), renderer.decoder.as_deref())?;
     }
 

@@ -13,10 +13,10 @@ use std::time::Duration;
 use super::buffer::Role;
 use super::decoding::EncodedRecords;
 use super::latest::Latest;
-use super::merge::{Merge, Partition};
+use super::merge::{Merge, MergedPartition};
 use super::printer::{Printer, Written};
 use super::range;
-use super::source::{Place, Source, raised_start};
+use super::source::{MergePlace, ReadSource, raised_start};
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::note_stop;
@@ -31,23 +31,23 @@ use crate::text::time::now_us;
 /// The pause before `--follow` polls.
 const PAUSE: Duration = Duration::from_millis(200);
 
-pub(super) struct Reader<'a> {
-    pub(super) source: &'a Source<'a>,
+pub(super) struct RecordReader<'a> {
+    pub(super) source: &'a ReadSource<'a>,
     /// There is at least one.
-    pub(super) partitions: Vec<Partition>,
+    pub(super) partitions: Vec<MergedPartition>,
     /// The scan of a single log, once it is open.
     scan: Option<OpenScan>,
     /// Whether more records are waited for. That ends once the time of `--until` has passed.
     follows: bool,
     /// The number of matches that `--count` still allows.
     pub(super) remaining: u64,
-    /// The matches of the last call of [`Reader::read`].
+    /// The matches of the last call of [`RecordReader::read`].
     pub(super) written: Written,
     /// A new cursor leaves out the records before this time, in Unix microseconds.
     pub(super) start_time_us: Option<u64>,
     /// The records outside of these places are beyond `--tail` or `--count`, so a search needn't see them.
-    first_wanted: Place,
-    last_wanted: Place,
+    first_wanted: MergePlace,
+    last_wanted: MergePlace,
     /// With context: the partition of the last record that was printed.
     last_index: Option<usize>,
     /// `None` if the search can't miss an encoded record, or has already met one.
@@ -55,7 +55,7 @@ pub(super) struct Reader<'a> {
 }
 
 /// Looks a topic up, and says if it has a hole.
-pub(super) fn describe(source: &Source<'_>, name: &LogName) -> Result<TopicSummary, Failure> {
+pub(super) fn describe(source: &ReadSource<'_>, name: &LogName) -> Result<TopicSummary, Failure> {
     let topic = source.target.topic(name)?;
     if let Some(hole) = topic.hole() {
         source.context.note(&format!("{hole}; all logs are read"));
@@ -64,16 +64,16 @@ pub(super) fn describe(source: &Source<'_>, name: &LogName) -> Result<TopicSumma
 }
 
 /// Whether the time at which the range ends has passed.
-fn has_passed(source: &Source<'_>) -> bool {
+fn has_passed(source: &ReadSource<'_>) -> bool {
     source.args.end_time_us().is_some_and(|end_us| now_us() >= end_us)
 }
 
-impl<'a> Reader<'a> {
+impl<'a> RecordReader<'a> {
     pub(super) fn of_logs(
-        source: &'a Source<'a>,
+        source: &'a ReadSource<'a>,
         logs: Vec<LogEntry>,
         spec: OffsetSpec,
-    ) -> anyhow::Result<Reader<'a>> {
+    ) -> anyhow::Result<RecordReader<'a>> {
         let follows = source.args.follow && !has_passed(source);
         let mut gaps = Vec::new();
         if logs.len() > 1 && matches!(spec, OffsetSpec::Newest(_)) {
@@ -82,29 +82,29 @@ impl<'a> Reader<'a> {
             }
         }
         let partitions = logs.into_iter().map(|log| range::of_log(source, log, spec, follows));
-        Reader::new(source, partitions.collect::<Result<_, _>>()?, &gaps, spec, follows)
+        RecordReader::new(source, partitions.collect::<Result<_, _>>()?, &gaps, spec, follows)
     }
 
     pub(super) fn of_topic(
-        source: &'a Source<'a>,
+        source: &'a ReadSource<'a>,
         topic: &TopicSummary,
         spec: OffsetSpec,
-    ) -> anyhow::Result<Reader<'a>> {
+    ) -> anyhow::Result<RecordReader<'a>> {
         let follows = source.args.follow && !has_passed(source);
         let gaps = Vec::from_iter(topic.logs.iter().map(|log| log.gaps.clone()));
         let partitions = topic.logs.iter().map(|log| range::of_summary(source, log, spec, follows));
-        Reader::new(source, partitions.collect::<Result<_, _>>()?, &gaps, spec, follows)
+        RecordReader::new(source, partitions.collect::<Result<_, _>>()?, &gaps, spec, follows)
     }
 
     fn new(
-        source: &'a Source<'a>,
-        mut partitions: Vec<Partition>,
+        source: &'a ReadSource<'a>,
+        mut partitions: Vec<MergedPartition>,
         gaps: &[GapList],
         spec: OffsetSpec,
         follows: bool,
-    ) -> anyhow::Result<Reader<'a>> {
+    ) -> anyhow::Result<RecordReader<'a>> {
         let args = source.args;
-        let mut first_wanted = Place::default();
+        let mut first_wanted = MergePlace::default();
         if let OffsetSpec::Newest(n_records) = spec
             && partitions.len() > 1
         {
@@ -129,7 +129,7 @@ impl<'a> Reader<'a> {
             if needs_list { source.target.logs(None).unwrap_or_default() } else { Vec::new() };
         check_evicted(source, &listed, &partitions, first_wanted);
 
-        let mut reader = Reader {
+        let mut reader = RecordReader {
             source,
             partitions,
             scan: None,
@@ -138,7 +138,7 @@ impl<'a> Reader<'a> {
             written: Written::default(),
             start_time_us: None,
             first_wanted,
-            last_wanted: Place::LAST,
+            last_wanted: MergePlace::LAST,
             last_index: None,
             encoded: encoded.filter(|_| EncodedRecords::has_schemas(&listed)),
         };
@@ -164,7 +164,7 @@ impl<'a> Reader<'a> {
     /// Prints the newest record of each key, and leaves only later records unread.
     pub(super) fn print_latest(&mut self, out: &mut impl Write) -> anyhow::Result<()> {
         let mut latest = Latest::new(self.source);
-        for Partition { log, renderer, unread, .. } in &mut self.partitions {
+        for MergedPartition { log, renderer, unread, .. } in &mut self.partitions {
             let end = latest.scan(log, &|record, text| renderer.render(record, text))?;
             *unread = end..end;
         }
@@ -177,7 +177,7 @@ impl<'a> Reader<'a> {
         self.written = Written::default();
         let max_records = max_records.min(self.remaining);
         let printed = match &self.partitions[..] {
-            [Partition { surroundings: None, .. }] => self.print_single(out, max_records),
+            [MergedPartition { surroundings: None, .. }] => self.print_single(out, max_records),
             _ => self.print_merged(out, max_records),
         };
         self.remaining -= self.written.n_records;
@@ -249,7 +249,7 @@ impl<'a> Reader<'a> {
         let mut n_owed = Vec::from_iter(self.partitions.iter().map(|partition| partition.n_owed));
         if max_records > 0 {
             merge.run(&mut self.partitions, |index, record, text| {
-                let place = Place { time_us: record.time_us, index, offset: record.offset };
+                let place = MergePlace { time_us: record.time_us, index, offset: record.offset };
                 match record.role {
                     Role::Undecoded if place < self.first_wanted => return Ok(true),
                     Role::Undecoded => {
@@ -295,12 +295,13 @@ impl<'a> Reader<'a> {
         if self.remaining == 0 && self.partitions.iter().all(|partition| partition.n_owed == 0) {
             return Ok(false);
         }
-        let is_complete = |it: &Partition| it.limit.is_some_and(|limit| it.position() >= limit);
+        let is_complete =
+            |it: &MergedPartition| it.limit.is_some_and(|limit| it.position() >= limit);
         let goes_on = self.follows && !self.partitions.iter().all(is_complete);
 
         // An open scan notes a transaction only once it has to wait, since a busy log nearly always has one.
         if !goes_on || self.polls() {
-            for Partition { log, limit, stop, .. } in &self.partitions {
+            for MergedPartition { log, limit, stop, .. } in &self.partitions {
                 // An end that was given as a time is at most the stable offset, so reaching that counts.
                 let stop = stop.filter(|stop| limit.is_none_or(|limit| limit >= stop.offset()));
                 note_stop(self.source.context, &log.name, stop);
@@ -346,7 +347,7 @@ impl<'a> Reader<'a> {
 // `read --follow` without an open scan: looks for new records and partitions, and for logs that have lost records.
 
 /// Remembers the last record of each partition, so that [`poll`] notices a log that has lost it.
-pub(super) fn prepare(target: &Target, partitions: &mut [Partition]) -> Result<(), Failure> {
+pub(super) fn prepare(target: &Target, partitions: &mut [MergedPartition]) -> Result<(), Failure> {
     for partition in partitions {
         partition.last_tag = tag_before(&partition.log, partition.unread.end, target)?;
     }
@@ -354,7 +355,10 @@ pub(super) fn prepare(target: &Target, partitions: &mut [Partition]) -> Result<(
 }
 
 /// Adds the new records, and the new partitions of a topic. Fails if a log that was being read is gone or replaced.
-pub(super) fn poll(source: &Source<'_>, partitions: &mut Vec<Partition>) -> Result<(), Failure> {
+pub(super) fn poll(
+    source: &ReadSource<'_>,
+    partitions: &mut Vec<MergedPartition>,
+) -> Result<(), Failure> {
     if let Some(topic) = &source.args.topic {
         return poll_topic(source, topic, partitions);
     }
@@ -366,16 +370,16 @@ pub(super) fn poll(source: &Source<'_>, partitions: &mut Vec<Partition>) -> Resu
 }
 
 fn poll_topic(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     topic: &LogName,
-    partitions: &mut Vec<Partition>,
+    partitions: &mut Vec<MergedPartition>,
 ) -> Result<(), Failure> {
     let target = &source.target;
     let topic = target.topic(topic)?;
     let mut known = BTreeMap::from_iter(partitions.drain(..).map(|it| (it.log.id, it)));
     for log in &topic.logs {
         let offsets = target.offsets(log)?;
-        let new = || Partition::new(source, entry_of(log), offsets.start..offsets.start);
+        let new = || MergedPartition::new(source, entry_of(log), offsets.start..offsets.start);
         let mut partition = known.remove(&log.id).unwrap_or_else(new);
         partition.stop = target.stop(log);
         let end = end_at(source, &mut partition, offsets.end)?;
@@ -389,16 +393,20 @@ fn poll_topic(
 }
 
 /// The offset up to which a log is to be read now.
-fn current_end(source: &Source<'_>, partition: &mut Partition) -> Result<Offset, Failure> {
+fn current_end(
+    source: &ReadSource<'_>,
+    partition: &mut MergedPartition,
+) -> Result<Offset, Failure> {
     let log = source.target.resolve_as(&partition.log, OffsetSpec::Start, SpanEnd::Search, 0)?;
     partition.stop = log.stop;
     end_at(source, partition, log.stable_offset)
 }
 
-/// Like [`Partition::end_at`], but first looks whether a new record has reached the `--until` of a cursor or a group.
+/// Like [`MergedPartition::end_at`], but first looks whether a new record has reached the `--until` of a cursor or a
+/// group.
 fn end_at(
-    source: &Source<'_>,
-    partition: &mut Partition,
+    source: &ReadSource<'_>,
+    partition: &mut MergedPartition,
     stable_offset: Offset,
 ) -> Result<Offset, Failure> {
     let args = source.args;
@@ -411,7 +419,7 @@ fn end_at(
 }
 
 /// Moves the end of a partition. Fails if its log has lost records, as by a restore: new ones reuse their offsets.
-fn advance(partition: &mut Partition, end: Offset, target: &Target) -> Result<(), Failure> {
+fn advance(partition: &mut MergedPartition, end: Offset, target: &Target) -> Result<(), Failure> {
     let log = &partition.log;
     let seen = partition.unread.end;
     if end < seen {
@@ -483,10 +491,10 @@ fn if_removed(failure: Failure) -> Failure {
 /// Reports evicted records that a read of a directory would leave out silently. `logs` is the directory's catalog, and
 /// no record before `first_wanted` is asked for.
 fn check_evicted(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     logs: &[LogEntry],
-    partitions: &[Partition],
-    first_wanted: Place,
+    partitions: &[MergedPartition],
+    first_wanted: MergePlace,
 ) {
     let args = source.args;
     // A read with a start fails if it needs an evicted record.
@@ -503,7 +511,8 @@ fn check_evicted(
         let unread = &partitions[index].unread;
         let is_enough =
             matches!(args.offset, OffsetSpec::Newest(n) if unread.end.since(unread.start) >= n);
-        let newest = Place { time_us: log.eviction.last_timestamp_us, index, offset: Offset(0) };
+        let newest =
+            MergePlace { time_us: log.eviction.last_timestamp_us, index, offset: Offset(0) };
         if is_enough || newest < first_wanted {
             continue;
         }
@@ -523,10 +532,10 @@ fn check_evicted(
 /// Looks for an encoded record among those that were searched since the last call. A scan yields only matches, so this
 /// takes a scan of its own. Returns whether it has found one.
 fn check_encoded(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     encoded: &mut EncodedRecords,
-    partitions: &mut [Partition],
-    wanted: &RangeInclusive<Place>,
+    partitions: &mut [MergedPartition],
+    wanted: &RangeInclusive<MergePlace>,
 ) -> Result<bool, Failure> {
     let filter = encoded.candidates();
     for (index, partition) in partitions.iter_mut().enumerate() {
@@ -538,7 +547,7 @@ fn check_encoded(
         while found.is_none() && !request.offsets.is_empty() {
             let scanned = source.scan(&partition.log, &request, &mut |record| {
                 let time_us = record.timestamp_us.unwrap_or(0);
-                let place = Place { time_us, index, offset: record.offset };
+                let place = MergePlace { time_us, index, offset: record.offset };
                 if wanted.contains(&place) && encoded.hides_match(record) {
                     found = Some(record.offset);
                 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::args::ReadArgs;
 use super::decoding::Decoder;
-use super::filter_args::Verdict;
+use super::filter_args::FilterVerdict;
 use crate::cli::reporting::failure::Failure;
 use crate::log::{LogName, RecordRef};
 use crate::text::format::RecordFormat;
@@ -49,14 +49,14 @@ impl Renderer {
         &self,
         record: &RecordRef<'_>,
         text: &mut Vec<u8>,
-    ) -> Result<Verdict, Failure> {
+    ) -> Result<FilterVerdict, Failure> {
         let start = text.len();
         let verdict = if let Some(decoder) = &self.decoder {
             decoder.render(record, &self.format, self.partition, self.delimiter, text)?
         } else {
             // Writing to a `Vec` never fails.
             let _ = self.write(record, text);
-            Verdict::MATCH
+            FilterVerdict::MATCH
         };
         if let Some(field) = &self.log_field
             && text.len() > start

@@ -21,7 +21,7 @@ const DISCARDED: &str = "discarded by a repair or marked as lost by a backup";
 
 /// The place of a record among those of all partitions. The fields are in the order by which they are merged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
+pub(super) struct MergePlace {
     /// The stored time, or 0 without one.
     pub(super) time_us: u64,
     /// The index of the partition among those that are read.
@@ -29,12 +29,12 @@ pub(super) struct Place {
     pub(super) offset: Offset,
 }
 
-impl Place {
-    pub(super) const LAST: Place =
-        Place { time_us: u64::MAX, index: usize::MAX, offset: Offset(u64::MAX) };
+impl MergePlace {
+    pub(super) const LAST: MergePlace =
+        MergePlace { time_us: u64::MAX, index: usize::MAX, offset: Offset(u64::MAX) };
 }
 
-pub(super) struct Source<'a> {
+pub(super) struct ReadSource<'a> {
     pub(super) args: &'a ReadArgs,
     pub(super) context: &'a Context,
     pub(super) target: Target,
@@ -49,15 +49,15 @@ pub(super) struct Source<'a> {
     missed: RefCell<Vec<(String, &'static str)>>,
 }
 
-impl<'a> Source<'a> {
+impl<'a> ReadSource<'a> {
     pub(super) fn new(
         args: &'a ReadArgs,
         context: &'a Context,
         target: Target,
         stop: Stop,
         decoders: Vec<Arc<Decoder>>,
-    ) -> Source<'a> {
-        Source {
+    ) -> ReadSource<'a> {
+        ReadSource {
             args,
             context,
             target,

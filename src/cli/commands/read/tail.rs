@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::ops::Range;
 
 use super::decoding::Decoder;
-use super::filter_args::Verdict;
-use super::source::{Place, Source, raised_start};
+use super::filter_args::FilterVerdict;
+use super::source::{MergePlace, ReadSource, raised_start};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::target::ScanRequest;
 use crate::log::{LogEntry, Offset};
@@ -14,12 +14,12 @@ use crate::records::filter::RecordFilter;
 
 /// Finds the last matches of all partitions.
 pub(super) struct TailSearch<'a> {
-    source: &'a Source<'a>,
+    source: &'a ReadSource<'a>,
     filter: Option<&'a RecordFilter>,
     n_wanted: usize,
     logs: Vec<Searched>,
     /// The newest matches of the logs so far, in the order in which they are printed.
-    newest: Vec<Place>,
+    newest: Vec<MergePlace>,
 }
 
 /// What the search of one log has found, apart from the matches that are printed.
@@ -44,7 +44,7 @@ pub(super) struct TailStart {
 
 /// The offset at which the last `n_records` of a range begin. Only the span of time selects among them.
 pub(super) fn start_of_last(
-    source: &Source<'_>,
+    source: &ReadSource<'_>,
     log: &LogEntry,
     offsets: Range<Offset>,
     n_records: u64,
@@ -58,7 +58,7 @@ pub(super) fn start_of_last(
 
 impl<'a> TailSearch<'a> {
     pub(super) fn new(
-        source: &'a Source<'a>,
+        source: &'a ReadSource<'a>,
         filter: Option<&'a RecordFilter>,
         n_wanted: u64,
     ) -> TailSearch<'a> {
@@ -121,19 +121,19 @@ impl<'a> TailSearch<'a> {
         offsets: Range<Offset>,
         decoder: Option<&Decoder>,
         searched: &mut Searched,
-    ) -> Result<VecDeque<Place>, Failure> {
+    ) -> Result<VecDeque<MergePlace>, Failure> {
         let mut request =
             ScanRequest { offsets, filter: self.filter, skips_corrupt: true, max_bytes: 0 };
         let mut matches = VecDeque::new();
         let mut first_doubt = None;
         while !request.offsets.is_empty() {
-            let mut verdict = Ok(Verdict::MATCH);
+            let mut verdict = Ok(FilterVerdict::MATCH);
             let scanned = self.source.scan(log, &request, &mut |record| {
-                verdict = decoder.map_or(Ok(Verdict::MATCH), |decoder| decoder.judge(record));
+                verdict = decoder.map_or(Ok(FilterVerdict::MATCH), |decoder| decoder.judge(record));
                 if verdict.as_ref().is_ok_and(|it| it.is_match) {
                     let time_us = record.timestamp_us.unwrap_or(0);
                     let index = self.logs.len();
-                    matches.push_back(Place { time_us, index, offset: record.offset });
+                    matches.push_back(MergePlace { time_us, index, offset: record.offset });
                     if matches.len() > self.n_wanted {
                         matches.pop_front();
                     }
@@ -158,11 +158,11 @@ impl<'a> TailSearch<'a> {
     }
 
     /// No record before this place could be one of the last matches.
-    pub(super) fn first_wanted(&self) -> Place {
+    pub(super) fn first_wanted(&self) -> MergePlace {
         if self.newest.len() < self.n_wanted {
-            return Place::default();
+            return MergePlace::default();
         }
-        self.newest.first().copied().unwrap_or(Place::LAST)
+        self.newest.first().copied().unwrap_or(MergePlace::LAST)
     }
 
     /// Where each log is to be read from, in the order in which they were added.

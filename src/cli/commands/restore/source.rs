@@ -112,14 +112,14 @@ fn choose_copies(mut reader: CatalogReader, choice: &Choice<'_>) -> Result<Catal
 
 /// What tells a copy from the others.
 #[derive(Clone, Copy, Default)]
-struct Content {
+struct CopyContent {
     n_offsets: u64,
     newest_us: Option<u64>,
 }
 
-fn content_of(reader: &CatalogReader, copy: &TopicCopy) -> Result<Content, LogError> {
+fn content_of(reader: &CatalogReader, copy: &TopicCopy) -> Result<CopyContent, LogError> {
     let reader = reader.with_copy(copy)?;
-    let mut content = Content::default();
+    let mut content = CopyContent::default();
     for log in &copy.logs {
         let log = reader.read(log)?;
         content.n_offsets += log.gaps().n_records(log.first_readable()..log.append_offset());

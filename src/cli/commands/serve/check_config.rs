@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use serde::Serialize;
 
 use crate::cli::parsing::log_args::LogArgs;
-use crate::cli::parsing::settings::{Setting, SettingSource, Settings};
+use crate::cli::parsing::settings::{ConfigurableFlag, SettingSource, Settings};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::output::print_json;
@@ -53,7 +53,7 @@ fn print(settings: &Settings, out: &mut impl Write) -> io::Result<()> {
     out.flush()
 }
 
-fn line(setting: &Setting) -> String {
+fn line(setting: &ConfigurableFlag) -> String {
     let key = &setting.key;
     match &setting.value {
         Some(value) => format!("{key} = {value}"),
@@ -88,7 +88,7 @@ impl SettingsDocument {
 }
 
 impl Row {
-    fn of(setting: &Setting) -> Row {
+    fn of(setting: &ConfigurableFlag) -> Row {
         let (source, variable, path, line) = match &setting.source {
             SettingSource::CommandLine => ("command_line", None, None, None),
             SettingSource::Environment(variable) => {

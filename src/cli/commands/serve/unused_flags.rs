@@ -3,7 +3,7 @@
 use crate::cli::parsing::typed_flags::TypedFlags;
 
 /// The parts of a server that are on.
-pub(super) struct Parts {
+pub(super) struct EnabledParts {
     pub(super) has_bucket: bool,
     pub(super) has_cluster: bool,
     pub(super) has_kafka: bool,
@@ -30,7 +30,7 @@ const OF_KAFKA: &[&str] = &[
 const OF_TLS: &[&str] = &["--tls-handshake-timeout"];
 
 /// Logs the warnings. They aren't notes, since a server's standard error is a log, and may be JSON.
-pub(super) fn warn(typed: &TypedFlags, parts: &Parts) {
+pub(super) fn warn(typed: &TypedFlags, parts: &EnabledParts) {
     for (is_on, flags, when) in [
         (parts.has_bucket, OF_BUCKET, "without --bucket"),
         (parts.has_cluster, OF_CLUSTER, "on a server that isn't a node of a cluster"),

@@ -19,13 +19,13 @@ use futures_util::future::join;
 use indicatif::ProgressBar;
 use serde_json::json;
 
-use self::bucket::State;
+use self::bucket::ChosenBucketState;
 use self::directory::LockedDir;
 use self::hints::explain;
 use self::report::Report;
 use crate::backup::Observer;
 use crate::backup::restore::{
-    Newer, NewerTopic, Options, Placement, Plan, Replacement, Restore, RestoreError, Server,
+    Newer, NewerTopic, Options, Placement, Replacement, Restore, RestoreError, RestorePlan, Server,
     SourceDir, Uncopied, is_of, restored,
 };
 use crate::cli::commands::restore::removed::{self, Removed};
@@ -65,7 +65,7 @@ pub(super) fn run(
     }
     let options = args.options();
     let Some(url) = args.bucket_url() else {
-        return Command { args, options: &options, bucket: None, context }.run(
+        return RestoreRun { args, options: &options, bucket: None, context }.run(
             args.backup_dir(),
             || Ok(connect()?.0),
             out,
@@ -74,9 +74,9 @@ pub(super) fn run(
 
     let server = connect()?.0;
     let checked = check_server(&server, args, &options).map_err(|error| explain(error, args))?;
-    let state = State::choose(&args.bucket, url, &args.topics, context)?;
+    let state = ChosenBucketState::choose(&args.bucket, url, &args.topics, context)?;
     let (dir, _folder) = state.download(args.accept_loss, context)?;
-    let command = Command { args, options: &options, bucket: Some((&state, &checked)), context };
+    let command = RestoreRun { args, options: &options, bucket: Some((&state, &checked)), context };
     command.run(&dir, || Ok(&server), out).map_err(|error| state.explain(error, &dir))
 }
 
@@ -85,7 +85,7 @@ fn check_server<'a>(
     server: &'a BlockingClient,
     args: &RestoreArgs,
     options: &'a Options,
-) -> Result<Plan<'a>, RestoreError> {
+) -> Result<RestorePlan<'a>, RestoreError> {
     let first_log = |topic: &LogName| {
         let name = args.new_name.as_ref().unwrap_or(topic).clone();
         RestoredLog {
@@ -96,19 +96,19 @@ fn check_server<'a>(
     let mut logs = Vec::from_iter(args.topics.iter().map(first_log));
     let is_replacement = args.replace && Replacement::is_needed(server, &logs)?;
     logs.iter_mut().for_each(|log| log.entry.is_replacement = is_replacement);
-    Plan::check(server, &logs, options)
+    RestorePlan::check(server, &logs, options)
 }
 
 /// What it takes to carry out a run, and to report on it.
-struct Command<'a> {
+struct RestoreRun<'a> {
     args: &'a RestoreArgs,
     options: &'a Options,
     /// The state that was downloaded, and what the server has said before that.
-    bucket: Option<(&'a State, &'a Plan<'a>)>,
+    bucket: Option<(&'a ChosenBucketState, &'a RestorePlan<'a>)>,
     context: &'a Context,
 }
 
-impl Command<'_> {
+impl RestoreRun<'_> {
     /// Restores from a directory. A bad one is reported before the server is needed.
     fn run<S: Borrow<BlockingClient>>(
         &self,
@@ -116,7 +116,7 @@ impl Command<'_> {
         connect: impl FnOnce() -> Result<S, Failure>,
         out: &mut impl Write,
     ) -> anyhow::Result<()> {
-        let Command { args, options, context, .. } = *self;
+        let RestoreRun { args, options, context, .. } = *self;
         let choice = Choice {
             topics: &args.topics,
             ids: &args.ids,
@@ -157,7 +157,7 @@ impl Command<'_> {
 
     /// Tells of the gaps in the logs of deleted topics.
     fn note_gaps(&self, backup: SourceDir<'_>, logs: &[&SourceLog]) -> Result<(), Failure> {
-        let Command { args, context, .. } = *self;
+        let RestoreRun { args, context, .. } = *self;
         let without_loss = self.topics_without_loss(backup)?;
         let gaps = args.gaps.to_gaps(&without_loss);
         let topics = BTreeSet::from_iter(logs.iter().map(|log| log.entry.name.topic_name()));
@@ -185,7 +185,7 @@ impl Command<'_> {
         place: &Place,
         out: &mut impl Write,
     ) -> anyhow::Result<()> {
-        let Command { args, context, .. } = *self;
+        let RestoreRun { args, context, .. } = *self;
         // A topic under another name is only for a look, so a second run can follow.
         if let Some((state, _)) = self.bucket
             && args.new_name.is_none()
@@ -200,8 +200,9 @@ impl Command<'_> {
         }
         let removed = find_removed(&run.plan, dir.source()?, &run.sources)?;
         removed::check(&removed, args.accept_loss)?;
-        let logs =
-            run.run(&Progress::new(context, args.dry_run)).map_err(|it| explain(it, args))?;
+        let logs = run
+            .run(&RestoreProgress::new(context, args.dry_run))
+            .map_err(|it| explain(it, args))?;
 
         check_uncopied(&run.uncopied().map_err(Failure::from)?, args)?;
         if run.plan.loses_records() {
@@ -236,7 +237,7 @@ impl Command<'_> {
         place: &Place,
         out: &mut impl Write,
     ) -> anyhow::Result<()> {
-        let Command { args, context, .. } = *self;
+        let RestoreRun { args, context, .. } = *self;
         let failed = |error| explain(error, args);
         if let Some((state, checked)) = self.bucket {
             state.check_not_early(&run.deleted_topics(), args.accept_loss)?;
@@ -251,7 +252,7 @@ impl Command<'_> {
             }
         }
         removed::check(&removed, args.accept_loss)?;
-        run.run(&Progress::new(context, args.dry_run)).map_err(failed)?;
+        run.run(&RestoreProgress::new(context, args.dry_run)).map_err(failed)?;
         let missing = run.missing_schemas().map_err(failed)?;
 
         replacement_report::warn(&run);
@@ -291,7 +292,7 @@ impl Command<'_> {
 
 /// The records that the restore brings back although the backup's source had removed them.
 fn find_removed(
-    plan: &Plan<'_>,
+    plan: &RestorePlan<'_>,
     backup: SourceDir<'_>,
     sources: &[SourceLog],
 ) -> Result<Vec<Removed>, Failure> {
@@ -364,20 +365,20 @@ fn check(args: &RestoreArgs) -> Result<&str, Failure> {
 }
 
 /// What the command supplies to the engine: its server, and a progress bar.
-struct Progress<'a> {
+struct RestoreProgress<'a> {
     context: &'a Context,
     verb: &'static str,
     bar: Mutex<ProgressBar>,
 }
 
-impl Progress<'_> {
-    fn new(context: &Context, is_dry_run: bool) -> Progress<'_> {
+impl RestoreProgress<'_> {
+    fn new(context: &Context, is_dry_run: bool) -> RestoreProgress<'_> {
         let verb = if is_dry_run { "checking" } else { "restoring" };
-        Progress { context, verb, bar: Mutex::new(ProgressBar::hidden()) }
+        RestoreProgress { context, verb, bar: Mutex::new(ProgressBar::hidden()) }
     }
 }
 
-impl Observer for Progress<'_> {
+impl Observer for RestoreProgress<'_> {
     fn note(&self, text: &str) {
         self.context.note(text);
     }

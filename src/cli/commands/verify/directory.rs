@@ -74,14 +74,14 @@ fn sentence(exits: &[LogExit]) -> String {
 #[derive(Serialize)]
 struct DirectoryDocument<'a> {
     #[serde(flatten)]
-    directory: Entry<'a>,
-    logs: Vec<Entry<'a>>,
+    directory: VerifiedLog<'a>,
+    logs: Vec<VerifiedLog<'a>>,
 }
 
 /// The result for a log. If its check has failed, there is only a verdict, and standard error has the reason.
 #[derive(Serialize)]
 #[serde(untagged)]
-enum Entry<'a> {
+enum VerifiedLog<'a> {
     Checked(VerifyDocument<'a>),
     Failed {
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -104,19 +104,23 @@ impl<'a> DirectoryDocument<'a> {
             ..VerifyDocument::new(checked)
         });
         let logs = exits.iter().map(|LogExit { log, exit }| {
-            Entry::new(Some(log.as_str()), *exit, reports.get(log).map(VerifyDocument::new))
+            VerifiedLog::new(Some(log.as_str()), *exit, reports.get(log).map(VerifyDocument::new))
         });
-        let directory = Entry::new(None, worst(exits), of_default);
+        let directory = VerifiedLog::new(None, worst(exits), of_default);
         DirectoryDocument { directory, logs: logs.collect() }
     }
 }
 
-impl<'a> Entry<'a> {
-    fn new(log: Option<&'a str>, exit: Exit, report: Option<VerifyDocument<'a>>) -> Entry<'a> {
+impl<'a> VerifiedLog<'a> {
+    fn new(
+        log: Option<&'a str>,
+        exit: Exit,
+        report: Option<VerifyDocument<'a>>,
+    ) -> VerifiedLog<'a> {
         let verdict = json_word(exit);
         match report {
-            Some(report) => Entry::Checked(VerifyDocument { log, verdict, ..report }),
-            None => Entry::Failed { log, verdict },
+            Some(report) => VerifiedLog::Checked(VerifyDocument { log, verdict, ..report }),
+            None => VerifiedLog::Failed { log, verdict },
         }
     }
 }

@@ -31,7 +31,7 @@ pub(super) struct Translation {
 
 /// What a line says, apart from its action.
 #[derive(Default)]
-struct Parts {
+struct LineParts {
     /// The words that are neither flags nor their values.
     names: Vec<String>,
     topic: Option<String>,
@@ -63,7 +63,7 @@ pub(super) fn translate(
 
     let subcommand =
         action.command.split(' ').try_fold(root, |it, name| it.find_subcommand(name))?;
-    let mut parts = Parts::default();
+    let mut parts = LineParts::default();
     let mut rest = &rest[..];
     while let Some((word, after)) = rest.split_first() {
         let n_values = parts.take(word, after.first(), &action, &[subcommand, root])?;
@@ -85,7 +85,7 @@ pub(super) fn translate(
     parts.finish(words)
 }
 
-impl Parts {
+impl LineParts {
     /// Takes a word. Returns 1 if `next` is its value, and otherwise 0.
     fn take(
         &mut self,

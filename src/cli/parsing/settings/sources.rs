@@ -16,12 +16,12 @@ pub(crate) struct Settings {
     /// The configuration file that was read.
     pub(crate) file: Option<PathBuf>,
     /// Global flags first, each level in the order of its help.
-    pub(crate) all: Vec<Setting>,
+    pub(crate) all: Vec<ConfigurableFlag>,
 }
 
 /// A flag that may be set in a configuration file.
 #[derive(Clone, Debug)]
-pub(crate) struct Setting {
+pub(crate) struct ConfigurableFlag {
     /// The table of its subcommand, as `serve` or `bench.append`; empty for global flags.
     pub(crate) table: String,
     pub(crate) key: String,
@@ -56,7 +56,7 @@ impl Settings {
         let mut subcommands = Vec::new();
         loop {
             for (arg, key) in command.get_arguments().filter_map(|arg| Some((arg, key_of(arg)?))) {
-                settings.all.push(Setting {
+                settings.all.push(ConfigurableFlag {
                     table: subcommands.join("."),
                     key: key.to_owned(),
                     value: value(arg, matches),
@@ -128,7 +128,7 @@ impl ConfigFile {
     }
 }
 
-impl Setting {
+impl ConfigurableFlag {
     /// The key with its table, as errors name it: `serve.http-addr`.
     pub(crate) fn dotted(&self) -> String {
         let table = (!self.table.is_empty()).then(|| self.table.clone());

@@ -21,7 +21,7 @@ use crate::service::{
 use crate::text::remedy;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Source {
+enum RepairSource {
     Own,
     Peer(u64),
 }
@@ -40,15 +40,15 @@ pub(in crate::cluster) async fn repair_segment(
         unresponsive: Vec::new(),
     };
     let mut peers =
-        Vec::from_iter(peer_copy::peers(&frontend.member).into_iter().map(Source::Peer));
-    let own_first = [&[Source::Own], &peers[..]].concat();
+        Vec::from_iter(peer_copy::peers(&frontend.member).into_iter().map(RepairSource::Peer));
+    let own_first = [&[RepairSource::Own], &peers[..]].concat();
     let mut result = rewriter.rewrite_with_earlier(offset, &own_first).await;
     for _ in 0..peers.len() {
         let Err(RepairError::MixedCompaction | RepairError::NeedsEarlierSegments(_)) = result
         else {
             break;
         };
-        let own_last = [&peers[..], &[Source::Own]].concat();
+        let own_last = [&peers[..], &[RepairSource::Own]].concat();
         result = rewriter.rewrite_with_earlier(offset, &own_last).await;
         peers.rotate_left(1);
     }
@@ -57,9 +57,9 @@ pub(in crate::cluster) async fn repair_segment(
 }
 
 /// Lets a peer change places with the first peer.
-fn prefer(order: &mut [Source], source: Source) {
-    let first = order.iter().position(|it| *it != Source::Own);
-    let chosen = order.iter().position(|it| *it != Source::Own && *it == source);
+fn prefer(order: &mut [RepairSource], source: RepairSource) {
+    let first = order.iter().position(|it| *it != RepairSource::Own);
+    let chosen = order.iter().position(|it| *it != RepairSource::Own && *it == source);
     if let Some((first, chosen)) = first.zip(chosen) {
         order.swap(first, chosen);
     }
@@ -73,7 +73,7 @@ struct Rewriter {
     temporary: TemporaryBytes,
     fetched_bytes: u64,
     /// These peers are asked last, since each call may wait for its timeout.
-    unresponsive: Vec<Source>,
+    unresponsive: Vec<RepairSource>,
 }
 
 impl Rewriter {
@@ -86,14 +86,14 @@ impl Rewriter {
     async fn rewrite_with_earlier(
         &mut self,
         offset: Offset,
-        sources: &[Source],
+        sources: &[RepairSource],
     ) -> Result<(), RepairError> {
         let earlier = match self.rewrite(offset, sources).await {
             Err(RepairError::NeedsEarlierSegments(earlier)) => earlier,
             result => return result.map(drop),
         };
         let mut own_last = sources.to_vec();
-        own_last.sort_by_key(|source| *source == Source::Own);
+        own_last.sort_by_key(|source| *source == RepairSource::Own);
         for base in earlier {
             let mut next = Some(base);
             while let Some(start) = next {
@@ -109,7 +109,7 @@ impl Rewriter {
     async fn rewrite(
         &mut self,
         offset: Offset,
-        sources: &[Source],
+        sources: &[RepairSource],
     ) -> Result<Option<Offset>, RepairError> {
         let result = self.write_and_commit(offset, sources).await;
         // A measurement of the disk holds this lock while it waits for the disk.
@@ -123,7 +123,7 @@ impl Rewriter {
     async fn write_and_commit(
         &mut self,
         offset: Offset,
-        sources: &[Source],
+        sources: &[RepairSource],
     ) -> Result<Option<Offset>, RepairError> {
         // Without a quorum the last step would fail, so nothing is fetched.
         self.catch_up().await?;
@@ -155,7 +155,7 @@ impl Rewriter {
     async fn add_part(
         &mut self,
         mut repair: SegmentRepair,
-        order: &mut [Source],
+        order: &mut [RepairSource],
     ) -> Result<SegmentRepair, RepairError> {
         let offset = repair.missing().start;
         let mut sources = order.to_vec();
@@ -170,13 +170,13 @@ impl Rewriter {
                 Ok(of_peer) => of_peer,
                 Err(status) => {
                     let lacks_it = |peer| lacks_record(&self.frontend.member, peer, &status);
-                    is_lost &= matches!(source, Source::Peer(peer) if lacks_it(peer));
+                    is_lost &= matches!(source, RepairSource::Peer(peer) if lacks_it(peer));
                     causes += &format!(" ({}: {})", self.name_of(source), status.message());
                     continue;
                 }
             };
 
-            is_lost &= source == Source::Own;
+            is_lost &= source == RepairSource::Own;
             let added;
             (repair, added) = self.blocking(move |it| it.try_part(repair, of_peer)).await?;
             match added {
@@ -229,11 +229,11 @@ impl Rewriter {
     /// A peer's frames for the next part; `None` for this node's own.
     async fn fetch(
         &mut self,
-        source: Source,
+        source: RepairSource,
         range: Range<Offset>,
         min_compacted_to: Offset,
     ) -> Result<Option<Frames>, Status> {
-        let Source::Peer(peer) = source else { return Ok(None) };
+        let RepairSource::Peer(peer) = source else { return Ok(None) };
         let member = &self.frontend.member;
         let fetched =
             peer_copy::fetch_for_repair(member, peer, self.log.id, range, min_compacted_to).await;
@@ -264,8 +264,10 @@ impl Rewriter {
         Ok((repair, added))
     }
 
-    fn name_of(&self, source: Source) -> String {
-        let Source::Peer(peer) = source else { return self.frontend.state.config.name.clone() };
+    fn name_of(&self, source: RepairSource) -> String {
+        let RepairSource::Peer(peer) = source else {
+            return self.frontend.state.config.name.clone();
+        };
         self.frontend.member.consensus.peer(peer).unwrap_or_default().name
     }
 

@@ -5,7 +5,9 @@ use std::path::Path;
 use super::*;
 use crate::cluster::raft::tests::alone;
 use crate::log::Edit;
-use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
+use crate::log::copies::restore::{
+    ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap, VerifiedChunk,
+};
 use crate::log::producers::Claim;
 use crate::log::{
     Change, Definition, DefinitionChange, LogEntry, LogName, LogSettings, NumberEdit,
@@ -22,11 +24,11 @@ fn log() -> LogRef {
     (LogName::new("t").unwrap(), LogId(7))
 }
 
-fn in_term(term: u64, change: TransactionChange) -> Request {
-    Request::Transaction { term: Some(term), id: "id".to_owned(), change }
+fn in_term(term: u64, change: TransactionChange) -> LeaderRequest {
+    LeaderRequest::Transaction { term: Some(term), id: "id".to_owned(), change }
 }
 
-fn init() -> Request {
+fn init() -> LeaderRequest {
     let init = TransactionChange::Init {
         timeout_ms: 1000,
         named: None,
@@ -36,54 +38,57 @@ fn init() -> Request {
     in_term(TERM, init)
 }
 
-fn join() -> Request {
+fn join() -> LeaderRequest {
     let logs = vec![(log().0, log().1, Offset(0))];
     in_term(TERM, TransactionChange::Join { producer: PRODUCER, logs })
 }
 
-fn end(outcome: TransactionOutcome) -> Request {
+fn end(outcome: TransactionOutcome) -> LeaderRequest {
     in_term(TERM, TransactionChange::End { producer: PRODUCER, outcome })
 }
 
-fn plain() -> Request {
-    Request::Append {
+fn plain() -> LeaderRequest {
+    LeaderRequest::Append {
         log: log(),
         append: Append::new(Records::Separate(Batch::of(NewRecord::new("a"))), None),
     }
 }
 
-fn produce(transaction: u64, sequence: u32) -> Request {
+fn produce(transaction: u64, sequence: u32) -> LeaderRequest {
     produce_since(None, transaction, sequence)
 }
 
-fn produce_since(not_before: Option<Offset>, transaction: u64, sequence: u32) -> Request {
+fn produce_since(not_before: Option<Offset>, transaction: u64, sequence: u32) -> LeaderRequest {
     let stamp = ProducerStamp { id: [1; 16], epoch: 0, sequence };
     let claim = Claim { stamp, not_before, may_start_anywhere: true, transaction };
     let producer = Some(Producer { claim });
-    Request::Append {
+    LeaderRequest::Append {
         log: log(),
         append: Append::new(Records::Separate(Batch::of(NewRecord::new("a"))), producer),
     }
 }
 
 /// A decider that has created the log, started the producer, and then accepted these requests, all in one round.
-async fn decider_after(dir: &Path, requests: impl IntoIterator<Item = Request>) -> Decider {
+async fn decider_after(dir: &Path, requests: impl IntoIterator<Item = LeaderRequest>) -> Decider {
     let (consensus, _) = alone::start(dir).await;
     decider_on(&consensus, requests).await
 }
 
-async fn decider_on(consensus: &Consensus, requests: impl IntoIterator<Item = Request>) -> Decider {
+async fn decider_on(
+    consensus: &Consensus,
+    requests: impl IntoIterator<Item = LeaderRequest>,
+) -> Decider {
     let mut decider = Decider::new(consensus, (TERM, 1), NodeLimits::default(), 1000);
     let (name, id) = log();
     let create = Change::Create { name, id, settings: LogSettings::default(), max_logs: 0 };
-    for request in [Request::Change(create), init()].into_iter().chain(requests) {
+    for request in [LeaderRequest::Change(create), init()].into_iter().chain(requests) {
         let outcome = decider.decide(&request).await;
         assert!(!matches!(outcome, Outcome::Rejected(_) | Outcome::NotLeader), "{outcome:?}");
     }
     decider
 }
 
-async fn rejection(decider: &mut Decider, request: Request) -> ServiceError {
+async fn rejection(decider: &mut Decider, request: LeaderRequest) -> ServiceError {
     match decider.decide(&request).await {
         Outcome::Rejected(rejection) => rejection,
         accepted => panic!("{accepted:?}"),
@@ -135,7 +140,7 @@ async fn a_leader_that_is_never_idle_frees_the_producers_of_closed_logs() {
     let (name, id) = log();
     // New settings close the log.
     let change = SettingsChange::default();
-    let close = Request::Change(Change::Configure { name, id, change });
+    let close = LeaderRequest::Change(Change::Configure { name, id, change });
     let decider = &mut decider_on(&consensus, [produce(0, 0), close]).await;
     let keeps_tail = |decider: &mut Decider| {
         decider.producer_bytes = MAX_TABLES_BYTES + 1;
@@ -147,7 +152,7 @@ async fn a_leader_that_is_never_idle_frees_the_producers_of_closed_logs() {
 
     consensus.propose(round.into()).await.await.unwrap();
     let append = Append::new(Records::Separate(Batch::of(NewRecord::new("a"))), None);
-    decider.decide(&Request::Append { log: Default::default(), append }).await;
+    decider.decide(&LeaderRequest::Append { log: Default::default(), append }).await;
     let _in_flight = decider.finish_round();
     assert!(!keeps_tail(decider));
     let retry = decider.decide(&produce(0, 0)).await;
@@ -191,7 +196,7 @@ async fn a_trim_stops_at_the_stable_offset() {
     let dir = tempfile::tempdir().unwrap();
     let decider = &mut decider_after(dir.path(), [plain(), join(), produce(1, 0), plain()]).await;
     let segment = |base| SegmentInfo::new(Offset(base)..Offset(base + 1), 1, 1);
-    let trim = Request::Remove {
+    let trim = LeaderRequest::Remove {
         log: log(),
         kind: RemovalKind::Retention,
         before: Offset(3),
@@ -209,12 +214,13 @@ fn staged() -> LogEntry {
     entry
 }
 
-fn copy(offset: u64) -> Request {
-    let chunk = Chunk::new(ChunkHead::gap(Offset(offset)..Offset(offset + 1)), Vec::new()).unwrap();
-    Request::Restore(RestoreStep::Append(log().0, staged().id, chunk))
+fn copy(offset: u64) -> LeaderRequest {
+    let chunk =
+        VerifiedChunk::new(ChunkHead::gap(Offset(offset)..Offset(offset + 1)), Vec::new()).unwrap();
+    LeaderRequest::Restore(RestoreStep::Append(log().0, staged().id, chunk))
 }
 
-fn swap(end: u64) -> Request {
+fn swap(end: u64) -> LeaderRequest {
     let end = Offset(end);
     let offsets = Offset(0)..end;
     let successor = Successor {
@@ -226,7 +232,7 @@ fn swap(end: u64) -> Request {
     };
     let entry = LogEntry::new(log().0, log().1, LogSettings::default());
     let live = vec![CopiedLog { entry, end, last_tag: None }];
-    Request::Restore(RestoreStep::Swap(Swap {
+    LeaderRequest::Restore(RestoreStep::Swap(Swap {
         successors: vec![successor],
         live,
         may_pause: false,
@@ -237,7 +243,7 @@ fn swap(end: u64) -> Request {
 async fn what_races_a_swap_within_its_round_stops_it_or_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let begin = RestoreStep::Begin(vec![RestoredLog { entry: staged(), ..RestoredLog::default() }]);
-    let requests = [plain(), Request::Restore(begin), copy(0), plain()];
+    let requests = [plain(), LeaderRequest::Restore(begin), copy(0), plain()];
     let decider = &mut decider_after(dir.path(), requests).await;
     let n_commands = decider.round.commands.len();
     assert_eq!(rejection(decider, swap(1)).await.code(), "topic_busy");

@@ -45,19 +45,19 @@ fn every_request_comes_through_whole() {
         DefinitionChange { n_replicas: Some(2), texts, producer_codec, is_required: true };
     let topics = actions.map(|action| {
         let definition = definition.clone();
-        Request::Topic(TopicChange { topic: name.clone(), id: Some(id), action, definition })
+        LeaderRequest::Topic(TopicChange { topic: name.clone(), id: Some(id), action, definition })
     });
     let producer =
         Producer::key("", b"k").expect("a key").not_before(Some(Offset(0))).starting_anywhere();
     let batch = Batch { expected_offset: Some(Offset(0)), ..Batch::of(NewRecord::new("a")) };
-    let append = Request::Append {
+    let append = LeaderRequest::Append {
         log: (name, id),
         append: Append::new(Records::Separate(batch), Some(producer.in_transaction(9))),
     };
     let change = TransactionChange::Abort { started_us: None, new_producer_id: 5 };
-    let others = [append, Request::Transaction { term: None, id: "t".to_owned(), change }];
-    for request in changes.map(Request::Change).into_iter().chain(topics).chain(others) {
-        let decoded = Request::of_message(request.to_message()).expect("a request");
+    let others = [append, LeaderRequest::Transaction { term: None, id: "t".to_owned(), change }];
+    for request in changes.map(LeaderRequest::Change).into_iter().chain(topics).chain(others) {
+        let decoded = LeaderRequest::of_message(request.to_message()).expect("a request");
         assert_eq!(format!("{decoded:?}"), format!("{request:?}"));
     }
 }

@@ -248,10 +248,10 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Whether the disk is full, and the writes that wait for it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct DiskFull(Arc<(Mutex<State>, Condvar)>);
+pub(crate) struct DiskFull(Arc<(Mutex<DiskFullState>, Condvar)>);
 
 #[derive(Debug, Default)]
-struct State {
+struct DiskFullState {
     /// The first disk-full error. It stays until a write or a probe succeeds while no other write waits.
     error: Option<LogError>,
     n_waiting: usize,
@@ -262,7 +262,7 @@ struct State {
 }
 
 impl DiskFull {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, DiskFullState> {
         self.0.0.lock()
     }
 
@@ -328,7 +328,7 @@ impl DiskFull {
 
     /// Waits for the retry interval. Returns whether to retry.
     pub(crate) fn wait(&self) -> bool {
-        let keeps_waiting = |state: &mut State| state.may_wait;
+        let keeps_waiting = |state: &mut DiskFullState| state.may_wait;
         self.0.1.wait_timeout_while(self.state(), RETRY_INTERVAL, keeps_waiting).may_wait
     }
 }

@@ -10,7 +10,7 @@ use super::device::{Device, FullFor};
 use super::history::batch;
 use super::rounds::{Outcome, decide};
 use crate::cluster::NodeLimits;
-use crate::cluster::member::request::Request;
+use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::member::sequencer::Sequencer;
 use crate::cluster::peers::channels::Channels;
 use crate::cluster::peers::local_damage::Damage;
@@ -116,18 +116,18 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     let id = LogId(1);
     let first = start();
     let append = |producer| {
-        Arc::new(Request::Append {
+        Arc::new(LeaderRequest::Append {
             log: (name.clone(), id),
             append: Append::new(Records::Separate(batch("x", 1, None)), producer),
         })
     };
     let create =
         Change::Create { name: name.clone(), id, settings: Default::default(), max_logs: 1 };
-    first.submit(Arc::new(Request::Change(create))).await;
+    first.submit(Arc::new(LeaderRequest::Change(create))).await;
     first.submit(append(None)).await;
     // This closes the log.
     let configure = Change::Configure { name: name.clone(), id, change: SettingsChange::default() };
-    first.submit(Arc::new(Request::Change(configure))).await;
+    first.submit(Arc::new(LeaderRequest::Change(configure))).await;
     consensus.replica().log(id).expect("the log").forget_producers();
     device.hang_at_list();
     let second = start();

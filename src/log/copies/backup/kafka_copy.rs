@@ -38,7 +38,7 @@ pub(crate) struct KafkaCopy {
 
 /// What a copy has at an offset at which Kafka has a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum FoundInCopy {
     /// A record with this [`KafkaRecord::digest`].
     Record(u64),
     /// Kafka had no record there when the offset was copied.
@@ -117,14 +117,16 @@ impl KafkaCopy {
         needed.map(|segment| segment.store_bytes + segment.index_bytes).sum()
     }
 
-    pub(crate) fn find(&self, offset: Offset) -> Result<Found, LogError> {
+    pub(crate) fn find(&self, offset: Offset) -> Result<FoundInCopy, LogError> {
         let view = self.copy.log().view();
         match view.with_record(offset, |it| (it.record_type != TYPE_LOST).then(|| digest_of(it))) {
-            Ok(digest) => Ok(digest.map_or(Found::Unknown, Found::Record)),
-            Err(LogError::Compacted { .. }) if self.copy.whole_at() <= ONLY_GAPS => Ok(Found::Gap),
+            Ok(digest) => Ok(digest.map_or(FoundInCopy::Unknown, FoundInCopy::Record)),
+            Err(LogError::Compacted { .. }) if self.copy.whole_at() <= ONLY_GAPS => {
+                Ok(FoundInCopy::Gap)
+            }
             Err(
                 LogError::Compacted { .. } | LogError::Lost { .. } | LogError::OutOfRange { .. },
-            ) => Ok(Found::Unknown),
+            ) => Ok(FoundInCopy::Unknown),
             Err(error) => Err(error),
         }
     }

@@ -1,7 +1,8 @@
 //! One log of a backup, which receives the frames of its source, and is pruned and packed like that source.
 //!
-//! A copy decides itself when to save its [`Bounds`]. Other writers give up the saved end while they have the log open,
-//! and so a run that is killed would erase the proof of a loss. And a pass without new records doesn't touch the file.
+//! A copy decides itself when to save its [`LogBounds`]. Other writers give up the saved end while they have the log
+//! open, and so a run that is killed would erase the proof of a loss. And a pass without new records doesn't touch the
+//! file.
 //!
 //! Invariants, also after a power cut
 //! - The saved end is raised only once its records are durable, and lowered only by accepting a loss.
@@ -29,9 +30,9 @@ use crate::log::packing::merge::GapPolicy;
 use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{FrameForm, Frames, tag_before};
-use crate::log::segment::bounds::{Bounds, lost_start_damage};
+use crate::log::segment::bounds::{LogBounds, lost_start_damage};
 use crate::log::system::dir::{LogDir, SegmentFiles};
-use crate::log::transactions::{AbortedRange, Fate, Numbers, OUTCOMES_FILE, Outcomes};
+use crate::log::transactions::{AbortedRange, Numbers, OUTCOMES_FILE, Outcomes, RecordOutcome};
 use crate::log::types::{GapList, LogError, LogName, Offset};
 
 /// With `--follow`, a backup compacts a log again once the log has doubled in size and has grown by at least this much.
@@ -64,7 +65,7 @@ pub(crate) struct LogCopy {
     pub(super) outcomes: Outcomes,
     /// The log's numbers for the backup's catalog: its present ones, and those of the new cut after a merge.
     pub(super) numbers: Numbers,
-    saved_bounds: Option<Bounds>,
+    saved_bounds: Option<LogBounds>,
     /// Whether finishing the copy saves its bounds even if it has a single segment.
     keeps_bounds: bool,
     /// The base offset of the oldest segment, if a later one is missing. The open log begins after the missing one.
@@ -83,7 +84,7 @@ impl LogCopy {
     ) -> Result<LogCopy, LogError> {
         let log = &receiver.log;
         let listing = log.dir().list()?;
-        let saved_bounds = if listing.has_bounds { Bounds::load(log.dir())? } else { None };
+        let saved_bounds = if listing.has_bounds { LogBounds::load(log.dir())? } else { None };
         let oldest = listing.segments.first().map(|oldest| oldest.base);
         let before_hole = oldest.filter(|base| *base < log.first_local());
         Ok(LogCopy {
@@ -367,17 +368,17 @@ impl LogCopy {
         if first >= self.first_expected() {
             return Ok(());
         }
-        self.save_durably(Bounds::new(first, self.saved_end()))
+        self.save_durably(LogBounds::new(first, self.saved_end()))
     }
 
     /// Durably forgets the lost start of a copy without a hole.
     pub(crate) fn accept_lost_start(&mut self) -> Result<(), LogError> {
-        self.save_durably(Bounds::new(self.offsets().start, self.saved_end()))
+        self.save_durably(LogBounds::new(self.offsets().start, self.saved_end()))
     }
 
     /// Durably forgets a lost end.
     pub(crate) fn accept_lost_end(&mut self) -> Result<(), LogError> {
-        self.save_durably(Bounds::without_end(self.first_expected()))
+        self.save_durably(LogBounds::without_end(self.first_expected()))
     }
 
     /// Fails if the copy [has a hole](LogCopy::has_hole), for a caller that can't go on then.
@@ -397,7 +398,7 @@ impl LogCopy {
         if let Some(saved) = self.saved_bounds
             && self.first_expected() < first
         {
-            match self.save_durably(Bounds { first, ..saved }) {
+            match self.save_durably(LogBounds { first, ..saved }) {
                 // A full disk needs the removal most.
                 Err(error) if error.is_full_disk() => self.withdraw_bounds()?,
                 saved => saved?,
@@ -415,7 +416,7 @@ impl LogCopy {
         if self.saved_bounds.take().is_none() {
             return Ok(());
         }
-        Bounds::remove(self.log().dir())?;
+        LogBounds::remove(self.log().dir())?;
         self.log().dir().sync()
     }
 
@@ -428,14 +429,14 @@ impl LogCopy {
         }
     }
 
-    fn bounds_to_save(&self, end: Offset) -> Option<Bounds> {
-        let bounds = Bounds::new(self.first_expected(), end.max(self.saved_end()));
+    fn bounds_to_save(&self, end: Offset) -> Option<LogBounds> {
+        let bounds = LogBounds::new(self.first_expected(), end.max(self.saved_end()));
         let is_kept = self.keeps_bounds || self.log().view().segments().iter().nth(1).is_some();
         let is_due = is_kept && bounds.has_end() && self.saved_bounds != Some(bounds);
         is_due.then_some(bounds)
     }
 
-    fn save_durably(&mut self, bounds: Bounds) -> Result<(), LogError> {
+    fn save_durably(&mut self, bounds: LogBounds) -> Result<(), LogError> {
         bounds.save_durably(self.log().dir())?;
         self.saved_bounds = Some(bounds);
         Ok(())
@@ -592,13 +593,17 @@ impl SourceOutcomes {
     }
 
     /// The fate of a record with this number according to the catalog, even if the log's file is newer.
-    pub(in crate::log) fn fate_in_cut(&self, number: u64) -> Fate {
-        if is_decided(&self.cut, number) { self.outcomes.fate(number) } else { Fate::Undecided }
+    pub(in crate::log) fn fate_in_cut(&self, number: u64) -> RecordOutcome {
+        if is_decided(&self.cut, number) {
+            self.outcomes.fate(number)
+        } else {
+            RecordOutcome::Undecided
+        }
     }
 
     /// Whether a record with this number is certain to be committed.
     pub(crate) fn is_committed(&self, number: u64) -> bool {
-        self.outcomes.fate(number) == Fate::Committed
+        self.outcomes.fate(number) == RecordOutcome::Committed
     }
 }
 
@@ -708,7 +713,7 @@ impl LogCopy {
         let is_forgotten = |number: &u64| {
             has_gap
                 && *number < theirs.complete_from_number
-                && theirs.fate(*number) == Fate::Committed
+                && theirs.fate(*number) == RecordOutcome::Committed
         };
         let forgotten = own.numbers().open().map(|(number, _)| number).filter(is_forgotten);
         // These aborts get the highest end, and are never dropped, since later runs may copy more of their records.

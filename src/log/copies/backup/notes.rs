@@ -578,12 +578,12 @@ pub(crate) struct KafkaSource {
     /// Empty if the cluster doesn't tell its id.
     pub(crate) cluster_id: String,
     /// The logs that are copies of the cluster's partitions.
-    pub(crate) logs: BTreeMap<LogId, Progress>,
+    pub(crate) logs: BTreeMap<LogId, PartitionProgress>,
 }
 
 /// What a backup has to know about the copy of a partition, beyond its records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Progress {
+pub(crate) struct PartitionProgress {
     /// No run has copied beyond this offset. If the log is longer, something else has appended to it.
     pub(crate) max_end: Offset,
     /// The copy has every delete marker that Kafka had at this time, unless it has no older value of the marker's key.
@@ -626,13 +626,13 @@ impl KafkaSource {
     }
 }
 
-fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, Progress), DecodeError> {
+fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, PartitionProgress), DecodeError> {
     let id = LogId(message.fixed_64(1)?);
     let max_end = Offset(message.number(2)?);
     let complete_us = message.fixed_64(3)?;
     let has_reached_end = message.flag(4)?;
     let expires_us = message.optional_number(5)?;
-    Ok((id, Progress { max_end, complete_us, has_reached_end, expires_us }))
+    Ok((id, PartitionProgress { max_end, complete_us, has_reached_end, expires_us }))
 }
 
 /// The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
@@ -875,7 +875,7 @@ mod tests {
 
     #[test]
     fn the_file_has_these_bytes_and_any_flipped_bit_is_damage() {
-        let progress = Progress {
+        let progress = PartitionProgress {
             max_end: Offset(300),
             complete_us: 5,
             has_reached_end: true,

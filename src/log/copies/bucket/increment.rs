@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use super::key::Key;
+use super::key::ObjectKey;
 use super::pack_info::PackInfo;
 use crate::log::catalog::ObjectId;
 use crate::log::catalog::codec::repeated;
@@ -50,7 +50,7 @@ impl Increment {
     ) -> Result<Option<Vec<IncrementEntry>>, LogError> {
         let Some((message, rest)) = item::split(head) else { return Ok(None) };
         let contents = read_contents(id, message)
-            .map_err(|error| Key::Increment(id).undecodable(url, error))?;
+            .map_err(|error| ObjectKey::Increment(id).undecodable(url, error))?;
         let mut position = (head.len() - rest.len()) as u64;
         let mut entries = Vec::new();
         for (log, info) in contents {
@@ -63,7 +63,7 @@ impl Increment {
 
     /// Decodes the increment `id` of the bucket at `url`. Its packs are checked when they are read.
     pub(crate) fn decode(url: &str, id: ObjectId, bytes: &[u8]) -> Result<Increment, LogError> {
-        decode(id, bytes).map_err(|error| Key::Increment(id).undecodable(url, error))
+        decode(id, bytes).map_err(|error| ObjectKey::Increment(id).undecodable(url, error))
     }
 }
 

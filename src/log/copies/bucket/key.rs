@@ -9,31 +9,33 @@ use crate::log::types::{LogError, LogId, Offset};
 
 /// The name of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(crate) enum Key {
+pub(crate) enum ObjectKey {
     Root,
     Manifest(ObjectId),
     Increment(ObjectId),
     Pack { log: LogId, base: Offset, id: ObjectId },
 }
 
-impl Key {
+impl ObjectKey {
     /// The number of the cycle that has uploaded the object. The root has none.
     pub(crate) const fn cycle(self) -> Option<u64> {
         match self {
-            Key::Root => None,
-            Key::Manifest(id) | Key::Increment(id) | Key::Pack { id, .. } => Some(id.cycle),
+            ObjectKey::Root => None,
+            ObjectKey::Manifest(id) | ObjectKey::Increment(id) | ObjectKey::Pack { id, .. } => {
+                Some(id.cycle)
+            }
         }
     }
 
     /// `None` unless the name has exactly the form that a server writes. The sweep leaves all other objects alone.
-    pub(crate) fn parse(name: &str) -> Option<Key> {
+    pub(crate) fn parse(name: &str) -> Option<ObjectKey> {
         let key = match Vec::from_iter(name.split('/'))[..] {
-            ["root"] => Key::Root,
-            ["manifests", id] => Key::Manifest(ObjectId::parse(id)?),
-            ["increments", id] => Key::Increment(ObjectId::parse(id)?),
+            ["root"] => ObjectKey::Root,
+            ["manifests", id] => ObjectKey::Manifest(ObjectId::parse(id)?),
+            ["increments", id] => ObjectKey::Increment(ObjectId::parse(id)?),
             ["logs", log, file] => {
                 let (base, id) = file.strip_suffix(".store")?.split_once('-')?;
-                Key::Pack {
+                ObjectKey::Pack {
                     log: LogId::parse(log)?,
                     base: Offset(base.parse().ok()?),
                     id: ObjectId::parse(id)?,
@@ -59,13 +61,13 @@ impl Key {
     }
 }
 
-impl fmt::Display for Key {
+impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Key::Root => f.write_str("root"),
-            Key::Manifest(id) => write!(f, "manifests/{id}"),
-            Key::Increment(id) => write!(f, "increments/{id}"),
-            Key::Pack { log, base, id } => write!(f, "logs/{log}/{base}-{id}.store"),
+            ObjectKey::Root => f.write_str("root"),
+            ObjectKey::Manifest(id) => write!(f, "manifests/{id}"),
+            ObjectKey::Increment(id) => write!(f, "increments/{id}"),
+            ObjectKey::Pack { log, base, id } => write!(f, "logs/{log}/{base}-{id}.store"),
         }
     }
 }

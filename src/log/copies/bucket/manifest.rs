@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::key::Key;
+use super::key::ObjectKey;
 use super::pack_info::{PackInfo, StoredPack};
 use crate::log::catalog::codec::{self, repeated};
 use crate::log::catalog::{Catalog, LogEntry, ObjectId};
@@ -167,11 +167,11 @@ impl ManifestLog {
 
 impl Manifest {
     /// The objects that this manifest needs, with their sizes.
-    pub(crate) fn objects(&self) -> impl Iterator<Item = (Key, u64)> {
+    pub(crate) fn objects(&self) -> impl Iterator<Item = (ObjectKey, u64)> {
         let packs = self.logs.iter().flat_map(|(id, log)| {
             log.copies().flat_map(|copy| &copy.packs).map(|pack| (pack.key(*id), pack.info.n_bytes))
         });
-        packs.chain(self.increments.iter().map(|it| (Key::Increment(it.id), it.n_bytes)))
+        packs.chain(self.increments.iter().map(|it| (ObjectKey::Increment(it.id), it.n_bytes)))
     }
 
     /// Drops the increments before the oldest one that a log may need.
@@ -237,7 +237,7 @@ impl Manifest {
     pub(crate) fn decode(url: &str, id: ObjectId, bytes: &[u8]) -> Result<Manifest, LogError> {
         let other = DecodeError::Damage("it is another manifest under this name");
         let decoded = decode(bytes).and_then(|it| if it.id == id { Ok(it) } else { Err(other) });
-        decoded.map_err(|error| Key::Manifest(id).undecodable(url, error))
+        decoded.map_err(|error| ObjectKey::Manifest(id).undecodable(url, error))
     }
 }
 

@@ -20,7 +20,7 @@ mod pack_reader;
 mod root;
 
 pub(crate) use increment::{Increment, IncrementEntry};
-pub(crate) use key::Key;
+pub(crate) use key::ObjectKey;
 pub(crate) use manifest::{BucketCopy, Manifest, ManifestLog, StoredIncrement, Unpacked};
 pub(crate) use memory_file::PackBytes;
 pub(crate) use pack_builder::PackBuilder;

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::key::Key;
+use super::key::ObjectKey;
 use crate::log::catalog::ObjectId;
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::pack::PackHead;
@@ -91,7 +91,7 @@ impl PackInfo {
 }
 
 impl StoredPack {
-    pub(crate) const fn key(&self, log: LogId) -> Key {
-        Key::Pack { log, base: self.info.base, id: self.id }
+    pub(crate) const fn key(&self, log: LogId) -> ObjectKey {
+        ObjectKey::Pack { log, base: self.info.base, id: self.id }
     }
 }

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use super::key::Key;
+use super::key::ObjectKey;
 use crate::log::catalog::ObjectId;
 use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
@@ -200,7 +200,7 @@ impl Root {
 
     /// Decodes the root of the bucket at `url`.
     pub(crate) fn decode(url: &str, bytes: &[u8]) -> Result<Root, LogError> {
-        decode(bytes).map_err(|error| Key::Root.undecodable(url, error))
+        decode(bytes).map_err(|error| ObjectKey::Root.undecodable(url, error))
     }
 }
 

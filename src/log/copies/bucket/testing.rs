@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use super::{Key, PackBuilder, PackInfo};
+use super::{ObjectKey, PackBuilder, PackInfo};
 use crate::log::format::frame::{self, Stamp};
 use crate::log::segment::pack::writer::PackLayout;
 use crate::log::{Frames, NewRecord, Offset};
@@ -10,7 +10,7 @@ use crate::log::{Frames, NewRecord, Offset};
 /// The timestamp of offset 0. Each later record is a microsecond newer.
 pub(crate) const TIME_US: u64 = 1_800_000_000_000_000;
 
-pub(crate) fn golden(key: Key) -> Vec<u8> {
+pub(crate) fn golden(key: ObjectKey) -> Vec<u8> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data/bucket");
     std::fs::read(folder.join(key.to_string())).expect("the golden file")
 }

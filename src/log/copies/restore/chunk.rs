@@ -1,7 +1,7 @@
 //! A chunk: the records of a range of offsets, on their way into a staged log.
 //!
-//! Invariant: a [`Chunk`] has been verified, so only a failing disk can keep it out of a log that it continues. A chunk
-//! that the applier rejected would stop every node.
+//! Invariant: a [`VerifiedChunk`] has been verified, so only a failing disk can keep it out of a log that it continues.
+//! A chunk that the applier rejected would stop every node.
 
 use std::ops::Range;
 
@@ -41,7 +41,7 @@ pub(crate) struct ChunkHead {
 
 /// Verified frames with their head.
 #[derive(Debug, Default)]
-pub(crate) struct Chunk {
+pub(crate) struct VerifiedChunk {
     head: ChunkHead,
     frames: Vec<u8>,
     n_records: u64,
@@ -79,9 +79,9 @@ impl ChunkHead {
     }
 }
 
-impl Chunk {
+impl VerifiedChunk {
     /// Verifies checksums, offsets, and the order of timestamps.
-    pub(crate) fn new(head: ChunkHead, frames: Vec<u8>) -> Result<Chunk, CatalogError> {
+    pub(crate) fn new(head: ChunkHead, frames: Vec<u8>) -> Result<VerifiedChunk, CatalogError> {
         let rejected = |flaw: &str| {
             CatalogError::bad_restore(format!("the chunk at offset {} has {flaw}", head.start))
         };
@@ -89,7 +89,7 @@ impl Chunk {
         {
             return Err(rejected("impossible offsets"));
         }
-        let mut chunk = Chunk { head, ..Chunk::default() };
+        let mut chunk = VerifiedChunk { head, ..VerifiedChunk::default() };
         let mut allowed = head.start..head.first_lost();
         let mut rest = &frames[..];
         while !rest.is_empty() {
@@ -108,7 +108,7 @@ impl Chunk {
             allowed.start = record.offset.next();
             rest = after;
         }
-        Ok(Chunk { frames, ..chunk })
+        Ok(VerifiedChunk { frames, ..chunk })
     }
 
     fn note(&mut self, record: &RecordRef<'_>) {
@@ -177,7 +177,7 @@ fn is_bare(record: &RecordRef<'_>) -> bool {
         && record.batch() == BatchFields::default()
 }
 
-impl Chunk {
+impl VerifiedChunk {
     /// Appends this chunk to the log that it continues. Calls must not overlap. After a full disk the call can be
     /// repeated, unless the disk had no room for the two empty files that follow a pack: the log has to be opened again
     /// then.
@@ -203,7 +203,7 @@ impl Chunk {
 
         // The source's `compacted_to` may lie beyond this log's end, which would mean damage.
         let compacted_to = if self.has_gaps() { ONLY_GAPS } else { Offset(0) };
-        let Chunk { head, frames: bytes, .. } = self;
+        let VerifiedChunk { head, frames: bytes, .. } = self;
         let frames = Frames {
             bytes,
             next: head.first_lost(),

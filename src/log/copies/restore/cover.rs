@@ -9,7 +9,7 @@ use super::source::ChunkReader;
 use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
-use crate::log::transactions::Fate;
+use crate::log::transactions::RecordOutcome;
 use crate::log::types::{LogError, LogId, Offset};
 
 /// What is known about the damaged log.
@@ -74,12 +74,13 @@ impl ChunkReader<'_> {
             return record.record_type != TYPE_LOST;
         }
         match self.outcomes.fate_in_cut(number) {
-            Fate::Committed => true,
-            Fate::Undecided => false,
+            RecordOutcome::Committed => true,
+            RecordOutcome::Undecided => false,
             // A restored copy has aborted its open transactions, which the original may have committed. So the live
             // log has to confirm the abort, and only the same log has the same numbers.
-            Fate::Aborted => {
-                live.id == self.log.entry.id && live.outcomes.fate_in_cut(number) == Fate::Aborted
+            RecordOutcome::Aborted => {
+                live.id == self.log.entry.id
+                    && live.outcomes.fate_in_cut(number) == RecordOutcome::Aborted
             }
         }
     }

@@ -14,7 +14,7 @@ use crate::log::format::pack::split_frame;
 use crate::log::format::record::RecordRef;
 use crate::log::reading::frames::Frames;
 use crate::log::reading::segment_size::share;
-use crate::log::transactions::Fate;
+use crate::log::transactions::RecordOutcome;
 use crate::log::types::{CatalogError, LogError, Offset};
 
 /// The head and the frames of a chunk that this process has made.
@@ -45,11 +45,11 @@ impl Conversion {
         let mut is_decided = true;
         let (mut head, bytes, count) = chunk_of(frames, start, &mut |record| {
             let fate = match record.transaction() {
-                0 => Fate::Committed,
+                0 => RecordOutcome::Committed,
                 number => self.outcomes.fate_in_cut(number),
             };
-            is_decided &= fate != Fate::Undecided;
-            fate == Fate::Committed
+            is_decided &= fate != RecordOutcome::Undecided;
+            fate == RecordOutcome::Committed
         })?;
         if !is_decided {
             return Err(rejected("have an open transaction below the stable offset").into());

@@ -30,7 +30,7 @@ pub(crate) mod source;
 mod step;
 mod swap;
 
-pub(crate) use chunk::{Chunk, ChunkHead};
+pub(crate) use chunk::{ChunkHead, VerifiedChunk};
 pub(crate) use restored_log::RestoredLog;
 pub(crate) use step::RestoreStep;
 pub(crate) use swap::{CopiedLog, MAX_PAUSE, Swap};

@@ -24,7 +24,7 @@ const MAX_WAITING_BYTES: usize = 32 << 20;
 
 /// The end of one partition of the restored topic.
 #[derive(Debug, Default)]
-pub(crate) struct Tail {
+pub(crate) struct PartitionEnd {
     /// The next chunk, whose `end` is the offset of the partition's next record.
     head: ChunkHead,
     frames: Vec<u8>,
@@ -53,13 +53,13 @@ pub(crate) type Place<'a, E> = dyn FnMut(u32, &RecordRef<'_>) -> Result<u32, E> 
 /// Gets the number of a restored partition, and its next chunk.
 pub(crate) type Deliver<'a, E> = dyn FnMut(usize, ChunkHead, Vec<u8>) -> Result<(), E> + 'a;
 
-impl Tail {
+impl PartitionEnd {
     /// A partition that ends at `end`, and whose last record has the timestamp `newest_us`.
-    pub(crate) fn new(end: Offset, newest_us: u64) -> Tail {
-        Tail {
+    pub(crate) fn new(end: Offset, newest_us: u64) -> PartitionEnd {
+        PartitionEnd {
             head: ChunkHead { start: end, end, ..ChunkHead::default() },
             newest_us,
-            ..Tail::default()
+            ..PartitionEnd::default()
         }
     }
 
@@ -75,8 +75,8 @@ impl Tail {
     }
 
     fn flush<E>(&mut self, number: usize, deliver: &mut Deliver<'_, E>) -> Result<(), E> {
-        let next = Tail::new(self.head.end, self.newest_us);
-        let Tail { head, frames, .. } = mem::replace(self, next);
+        let next = PartitionEnd::new(self.head.end, self.newest_us);
+        let PartitionEnd { head, frames, .. } = mem::replace(self, next);
         if frames.is_empty() { Ok(()) } else { deliver(number, head, frames) }
     }
 }
@@ -102,7 +102,7 @@ impl Input {
 /// Appends the records at these offsets, with a range for each partition of the newer topic, to the `tails`.
 pub(crate) fn append<E>(
     offsets: &[Range<Offset>],
-    tails: &mut [Tail],
+    tails: &mut [PartitionEnd],
     read: &mut Read<'_, E>,
     place: &mut Place<'_, E>,
     deliver: &mut Deliver<'_, E>,
@@ -151,6 +151,6 @@ pub(crate) fn append<E>(
     flush_all(tails, deliver)
 }
 
-fn flush_all<E>(tails: &mut [Tail], deliver: &mut Deliver<'_, E>) -> Result<(), E> {
+fn flush_all<E>(tails: &mut [PartitionEnd], deliver: &mut Deliver<'_, E>) -> Result<(), E> {
     tails.iter_mut().enumerate().try_for_each(|(number, tail)| tail.flush(number, deliver))
 }

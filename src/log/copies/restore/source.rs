@@ -17,7 +17,7 @@ use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::reading::frames::Frames;
 use crate::log::reading::segment_size::share;
 use crate::log::reading::view::SegmentInfo;
-use crate::log::transactions::Fate;
+use crate::log::transactions::RecordOutcome;
 use crate::log::types::{CatalogError, LogError, LogName, Offset};
 
 /// A chunk has at most this many bytes of frames, or one record. Every server accepts a message of that size.
@@ -280,21 +280,21 @@ impl ChunkReader<'_> {
     /// Whether a record is restored. Adds it to the tally.
     fn admit(&mut self, record: &RecordRef<'_>) -> bool {
         let fate = match record.transaction() {
-            0 => Fate::Committed,
+            0 => RecordOutcome::Committed,
             number => self.outcomes.fate_in_cut(number),
         };
         let tally = &mut self.tally;
         match fate {
             _ if record.offset < tally.end => {}
-            Fate::Committed => {
+            RecordOutcome::Committed => {
                 tally.n_records += 1;
                 tally.oldest_us = tally.oldest_us.or(record.timestamp_us);
                 tally.newest_us = record.timestamp_us.unwrap_or(0);
             }
-            Fate::Undecided => tally.n_undecided += 1,
-            Fate::Aborted => {}
+            RecordOutcome::Undecided => tally.n_undecided += 1,
+            RecordOutcome::Aborted => {}
         }
-        fate == Fate::Committed
+        fate == RecordOutcome::Committed
     }
 }
 

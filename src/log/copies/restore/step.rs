@@ -1,6 +1,6 @@
 //! The requests of a restore.
 
-use super::chunk::Chunk;
+use super::chunk::VerifiedChunk;
 use super::restored_log::RestoredLog;
 use super::swap::Swap;
 use crate::log::types::{LogId, LogName};
@@ -9,7 +9,7 @@ use crate::log::types::{LogId, LogName};
 #[derive(Debug)]
 pub(crate) enum RestoreStep {
     Begin(Vec<RestoredLog>),
-    Append(LogName, LogId, Chunk),
+    Append(LogName, LogId, VerifiedChunk),
     Publish(Vec<RestoredLog>),
     Swap(Swap),
     /// Drops the staged logs of some topics, if there are any. An id has to be that of the topic's first staged log.

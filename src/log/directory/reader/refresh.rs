@@ -8,12 +8,12 @@ use super::{DirectoryState, LastRefresh, LogReader, RecordTail};
 use crate::log::index::Index;
 use crate::log::opening::examine::{self, OtherWriter, live_extent};
 use crate::log::opening::inventory::{ExpectedEnd, Purpose};
-use crate::log::opening::missing_files::MissingFiles;
+use crate::log::opening::missing_files::FileLoss;
 use crate::log::opening::recover;
 use crate::log::opening::segment_state::{CleanSegment, SegmentReport};
 use crate::log::raft::{CommittedFile, RaftDir};
 use crate::log::segment::{Lookup, Segment};
-use crate::log::system::dir::{Listing, SegmentFiles};
+use crate::log::system::dir::{DirListing, SegmentFiles};
 use crate::log::system::fs::{Access, StorageFile, read_full};
 use crate::log::types::{LogError, Offset, Recovery};
 
@@ -36,8 +36,8 @@ impl LogReader {
     }
 
     /// The files that are gone, among the segments of the last refresh.
-    pub(crate) fn missing_files(&self) -> MissingFiles {
-        MissingFiles::of(&self.view, &self.recovery())
+    pub(crate) fn missing_files(&self) -> FileLoss {
+        FileLoss::of(&self.view, &self.recovery())
     }
 
     /// Whether the last refresh has found no file of any segment, although the log should have some.
@@ -96,7 +96,7 @@ impl LogReader {
     /// files, and the lengths of the newest two.
     fn directory_state(&self) -> Result<DirectoryState, LogError> {
         let has_writer = self.look_for_writer()?;
-        let Listing { segments, has_outcomes, has_bounds, .. } = self.dir.list()?;
+        let DirListing { segments, has_outcomes, has_bounds, .. } = self.dir.list()?;
         let newest = segments.last().map_or(Offset(0), |files| files.base);
         let paths = [self.dir.store_path(newest), self.dir.index_path(newest)];
         let files = paths.map(|path| self.dir.fs.open(&path, Access::Read).ok());

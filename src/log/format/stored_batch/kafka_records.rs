@@ -12,7 +12,7 @@ use crate::log::format::reserved_headers::{CREATED_MS, Reserved};
 
 /// A place between two records of a batch, with all that is needed to go on from there. The default is the start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::log) struct Place {
+pub(in crate::log) struct RecordBoundary {
     /// The bytes of the records before it.
     pub(in crate::log) position: usize,
     pub(in crate::log) n_records: u64,
@@ -40,12 +40,12 @@ pub(super) struct KafkaRecords<'a> {
 
 impl<'a> KafkaRecords<'a> {
     pub(super) const fn new(plain: &'a [u8], base_timestamp_ms: u64) -> KafkaRecords<'a> {
-        let start = Place { position: 0, n_records: 0, max_timestamp_ms: 0 };
+        let start = RecordBoundary { position: 0, n_records: 0, max_timestamp_ms: 0 };
         KafkaRecords::at(start, plain, base_timestamp_ms)
     }
 
     /// Reads `bytes`, which begin at `place` in the records of a batch.
-    pub(super) const fn at(place: Place, bytes: &'a [u8], base_timestamp_ms: u64) -> Self {
+    pub(super) const fn at(place: RecordBoundary, bytes: &'a [u8], base_timestamp_ms: u64) -> Self {
         KafkaRecords {
             rest: Fields(bytes),
             end: place.position + bytes.len(),
@@ -60,8 +60,8 @@ impl<'a> KafkaRecords<'a> {
     }
 
     #[inline]
-    pub(super) const fn place(&self) -> Place {
-        Place {
+    pub(super) const fn place(&self) -> RecordBoundary {
+        RecordBoundary {
             position: self.end - self.rest.0.len(),
             n_records: self.n_records,
             max_timestamp_ms: self.max_timestamp_ms,

@@ -4,21 +4,26 @@
 //! neither copies a value nor computes a checksum.
 
 use super::expansion::max_frame_bytes;
-use super::kafka_records::{KafkaRecords, Place};
+use super::kafka_records::{KafkaRecords, RecordBoundary};
 use super::sections::ends_section;
 use super::{BatchSummary, MAX_EXPANDED_BYTES};
 
 /// The totals of the sections that have passed.
 pub(in crate::log) struct RecordCheck {
     summary: BatchSummary,
-    place: Place,
+    place: RecordBoundary,
     content_bytes: u64,
     max_expanded_bytes: u64,
 }
 
 impl RecordCheck {
     pub(in crate::log) fn new(summary: BatchSummary) -> RecordCheck {
-        RecordCheck { summary, place: Place::default(), content_bytes: 0, max_expanded_bytes: 0 }
+        RecordCheck {
+            summary,
+            place: RecordBoundary::default(),
+            content_bytes: 0,
+            max_expanded_bytes: 0,
+        }
     }
 
     pub(in crate::log) const fn n_records(&self) -> u64 {
@@ -26,7 +31,7 @@ impl RecordCheck {
     }
 
     /// Parses the next section. Returns whether its records are valid, and end where the table says.
-    pub(in crate::log) fn add_section(&mut self, bytes: &[u8], end: Place) -> bool {
+    pub(in crate::log) fn add_section(&mut self, bytes: &[u8], end: RecordBoundary) -> bool {
         let mut records = KafkaRecords::at(self.place, bytes, self.summary.base_timestamp_ms);
         while !ends_section(self.place, records.place(), self.summary.plain_bytes) {
             let Ok(record) = records.next_record() else { return false };

@@ -12,7 +12,7 @@ use super::kafka_records::KafkaRecords;
 use super::sections::{SectionWriter, Sections};
 use super::{BatchSummary, MAX_EXPANDED_BYTES, PLAIN_BYTES, StoredBatch};
 use crate::log::format::batch_codec::BatchCodec;
-use crate::log::format::content::Content;
+use crate::log::format::content::BatchContent;
 use crate::log::format::producer::ProducerStamp;
 use crate::log::format::record::NewRecord;
 use crate::log::types::{LogError, Offset};
@@ -23,7 +23,7 @@ pub(crate) struct StorableRecords {
     summary: BatchSummary,
     first_timestamp_us: u64,
     pub(in crate::log) times: BatchTimes,
-    content: Content,
+    content: BatchContent,
     /// The size of the largest record, as a log limits it.
     max_record_bytes: u64,
     has_all_keys: bool,
@@ -74,7 +74,7 @@ impl StorableRecords {
         let mut sections = SectionWriter::default();
         let mut first_timestamp_us = None;
         let mut times = BatchTimes::EMPTY;
-        let mut content = Content::default();
+        let mut content = BatchContent::default();
         let mut max_record_bytes = 0;
         let mut max_expanded_bytes = 0;
         let mut has_all_keys = true;
@@ -141,7 +141,7 @@ impl StorableRecords {
         self.summary.max_timestamp_ms * 1000
     }
 
-    pub(crate) const fn content(&self) -> Content {
+    pub(crate) const fn content(&self) -> BatchContent {
         self.content
     }
 

@@ -1,7 +1,7 @@
 //! Reads the records of an uncompressed batch where they are, from any place between two of them.
 
 use super::expansion::expand_next;
-use super::kafka_records::{KafkaRecords, Place};
+use super::kafka_records::{KafkaRecords, RecordBoundary};
 use super::{EXPECTED_GROWTH_BYTES, StoredBatch};
 use crate::log::format::headers::Headers;
 use crate::log::format::kafka_fields::Parsed;
@@ -17,14 +17,18 @@ pub(in crate::log) struct UncompressedRecords<'a> {
 impl<'a> UncompressedRecords<'a> {
     /// `bytes` begin at `place` in the batch's records, and have been verified.
     #[inline]
-    pub(in crate::log) const fn new(batch: &'a StoredBatch, bytes: &'a [u8], place: Place) -> Self {
+    pub(in crate::log) const fn new(
+        batch: &'a StoredBatch,
+        bytes: &'a [u8],
+        place: RecordBoundary,
+    ) -> Self {
         let records = KafkaRecords::at(place, bytes, batch.summary.base_timestamp_ms);
         UncompressedRecords { batch, records }
     }
 
     /// The place of the next record.
     #[inline]
-    pub(in crate::log) const fn place(&self) -> Place {
+    pub(in crate::log) const fn place(&self) -> RecordBoundary {
         self.records.place()
     }
 

@@ -31,7 +31,7 @@ const OVERHEAD_BYTES: usize = 256;
 
 /// Identifies a stored batch or a block within its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::log) struct Key {
+pub(in crate::log) struct ExpansionKey {
     pub(in crate::log) offsets: Range<Offset>,
     /// The length and the checksum of its frame in the store.
     pub(in crate::log) n_bytes: u64,
@@ -40,15 +40,15 @@ pub(in crate::log) struct Key {
 
 pub(in crate::log) struct Table {
     /// The entries by the path of their log, the most recently used last.
-    logs: BTreeMap<OsString, Vec<Entry>>,
+    logs: BTreeMap<OsString, Vec<CachedExpansion>>,
     n_bytes: usize,
     pub(in crate::log) max_bytes: usize,
     #[cfg(test)]
     pub(in crate::log) n_misses: usize,
 }
 
-struct Entry {
-    key: Key,
+struct CachedExpansion {
+    key: ExpansionKey,
     slices: VecDeque<Arc<Slice>>,
     last_offset: Offset,
     last_used: Instant,
@@ -58,7 +58,7 @@ struct Entry {
 
 /// A slice that may be dropped. The greatest goes first.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Candidate {
+struct DroppableSlice {
     idle_for: Option<Duration>,
     /// The weighted bytes from the reader to the far end of the slice.
     distance: usize,
@@ -81,7 +81,7 @@ impl Table {
     pub(super) fn get(
         &mut self,
         log: &OsStr,
-        key: &Key,
+        key: &ExpansionKey,
         offset: Offset,
         now: Instant,
     ) -> Option<Vec<Arc<Slice>>> {
@@ -90,7 +90,12 @@ impl Table {
         let found = entries.iter().rposition(|entry| entry.key == *key && entry.has(offset))?;
         let entry = entries.remove(found);
         let slices = Vec::from_iter(entry.slices.range(entry.n_before(offset)..).cloned());
-        entries.push(Entry { last_offset: offset, last_used: now, n_other_lookups: 0, ..entry });
+        entries.push(CachedExpansion {
+            last_offset: offset,
+            last_used: now,
+            n_other_lookups: 0,
+            ..entry
+        });
         Some(slices)
     }
 
@@ -98,7 +103,7 @@ impl Table {
     pub(super) fn insert(
         &mut self,
         log: &OsStr,
-        key: &Key,
+        key: &ExpansionKey,
         offset: Offset,
         slices: &[Arc<Slice>],
         now: Instant,
@@ -108,7 +113,7 @@ impl Table {
             self.n_misses += 1;
         }
 
-        let entry = Entry {
+        let entry = CachedExpansion {
             key: key.clone(),
             slices: slices.iter().cloned().collect(),
             last_offset: offset,
@@ -137,7 +142,7 @@ impl Table {
         }
         let mut candidates = BinaryHeap::from(candidates);
         while self.n_bytes > n_bytes
-            && let Some(Candidate { is_behind, entry_number, .. }) = candidates.pop()
+            && let Some(DroppableSlice { is_behind, entry_number, .. }) = candidates.pop()
         {
             let slices = &mut entries[entry_number].slices;
             let dropped = if is_behind { slices.pop_front() } else { slices.pop_back() };
@@ -150,7 +155,7 @@ impl Table {
     }
 }
 
-impl Entry {
+impl CachedExpansion {
     /// The number of slices that end at or before `offset`.
     fn n_before(&self, offset: Offset) -> usize {
         self.slices.partition_point(|slice| slice.offsets.end <= offset)
@@ -164,7 +169,12 @@ impl Entry {
         self.slices.iter().map(|slice| memory_bytes(slice)).sum()
     }
 
-    fn add_candidates(&self, entry_number: usize, now: Instant, candidates: &mut Vec<Candidate>) {
+    fn add_candidates(
+        &self,
+        entry_number: usize,
+        now: Instant,
+        candidates: &mut Vec<DroppableSlice>,
+    ) {
         let unused_for = now.saturating_duration_since(self.last_used);
         let is_idle = unused_for >= IDLE_TIME || self.n_other_lookups >= IDLE_LOOKUPS;
         let idle_for = is_idle.then_some(unused_for);
@@ -172,12 +182,12 @@ impl Entry {
         let mut distance = 0;
         for slice in self.slices.range(n_behind..) {
             distance += memory_bytes(slice);
-            candidates.push(Candidate { idle_for, distance, is_behind: false, entry_number });
+            candidates.push(DroppableSlice { idle_for, distance, is_behind: false, entry_number });
         }
         distance = 0;
         for slice in self.slices.range(..n_behind).rev() {
             distance += BEHIND_WEIGHT * memory_bytes(slice);
-            candidates.push(Candidate { idle_for, distance, is_behind: true, entry_number });
+            candidates.push(DroppableSlice { idle_for, distance, is_behind: true, entry_number });
         }
     }
 }

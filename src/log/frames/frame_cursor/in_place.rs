@@ -8,7 +8,7 @@ use super::{FrameCursor, RecordPosition, first_frame};
 use crate::log::format::frame;
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
-use crate::log::format::stored_batch::{Place, StoredBatch, StoredFrame};
+use crate::log::format::stored_batch::{RecordBoundary, StoredBatch, StoredFrame};
 use crate::log::frames::frame_error::FrameError;
 use crate::log::frames::frame_reader::FrameReader;
 use crate::log::frames::selection::Sieve;
@@ -210,8 +210,9 @@ impl FrameCursor {
         {
             let position = Position(self.position);
             let start = stored.records_in(frames).start;
-            let mut records = UncompressedRecords::new(batch, stored.compressed, Place::default());
-            let mut next = Place::default();
+            let mut records =
+                UncompressedRecords::new(batch, stored.compressed, RecordBoundary::default());
+            let mut next = RecordBoundary::default();
             while next.n_records < batch.summary.n_records
                 && let Ok((record, end)) = records.next_in_place()
                 && let record = (RecordRef { segment, position, ..record })

@@ -5,7 +5,7 @@ use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::StoredBatch;
 use crate::log::types::Offset;
 
-pub(crate) use crate::log::format::content::Content;
+pub(crate) use crate::log::format::content::BatchContent;
 
 /// Sequences count records, modulo this number, as in Kafka.
 pub(crate) const SEQUENCE_MODULUS: u64 = 1 << 31;
@@ -38,14 +38,14 @@ impl Claim {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProducerBatch {
     pub(super) stamp: ProducerStamp,
-    pub(super) content: Content,
+    pub(super) content: BatchContent,
     pub(super) first_offset: Offset,
 }
 
 impl ProducerBatch {
     /// `None` if the batch has no producer.
     pub(super) fn of_stored(batch: &StoredBatch) -> Option<ProducerBatch> {
-        let content = Content {
+        let content = BatchContent {
             n_records: batch.summary.n_records as u32,
             checksum: batch.producer_checksum,
         };
@@ -72,7 +72,7 @@ impl BatchFinder {
     /// Returns the producer's batch that ends with this record, if one does.
     pub(super) fn push(&mut self, record: &RecordRef<'_>) -> Option<ProducerBatch> {
         if let Some(stamp) = record.producer() {
-            let content = Content::default();
+            let content = BatchContent::default();
             self.unfinished = Some(ProducerBatch { stamp, content, first_offset: record.offset });
         }
         let content = &mut self.unfinished.as_mut()?.content;

@@ -3,7 +3,7 @@
 //! The file is synced only where frames can't replace it: in a compacted log, in a copy, and on a node that evicts. One
 //! that a power cut has torn fails its checksum, and counts as missing.
 
-use super::batch::{Content, ProducerBatch};
+use super::batch::{BatchContent, ProducerBatch};
 use super::table::ProducerTable;
 use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
@@ -114,7 +114,7 @@ fn read_batch(message: &mut MessageReader<'_>) -> Result<ProducerBatch, DecodeEr
     let first_offset = Offset(message.number(3)?);
     let n_records = u32::try_from(message.number(4)?).map_err(|_| MALFORMED)?;
     let checksum = u32::try_from(message.number(5)?).map_err(|_| MALFORMED)?;
-    Ok(ProducerBatch { stamp, content: Content { n_records, checksum }, first_offset })
+    Ok(ProducerBatch { stamp, content: BatchContent { n_records, checksum }, first_offset })
 }
 
 /// Removes a file that doesn't count, so that later records can't make it look valid.

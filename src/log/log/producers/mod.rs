@@ -26,7 +26,7 @@ mod tests;
 pub(in crate::log) mod transfer;
 pub(super) mod unserved;
 
-pub(crate) use self::batch::{Claim, Content, KEY_EPOCH, SEQUENCE_MODULUS};
+pub(crate) use self::batch::{BatchContent, Claim, KEY_EPOCH, SEQUENCE_MODULUS};
 pub(crate) use self::budget::{DEFAULT_DEDUP_BYTES, MAX_TABLES_BYTES, ProducerBudget};
 pub(crate) use self::loaded::{Charge, IDLE_TIME, LoadedTable};
 pub(crate) use self::log_producers::LogProducers;

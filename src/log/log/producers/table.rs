@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
 
-use super::batch::{Claim, Content, KEY_EPOCH, ProducerBatch, ProducerId};
+use super::batch::{BatchContent, Claim, KEY_EPOCH, ProducerBatch, ProducerId};
 use crate::log::format::producer::ProducerStamp;
 use crate::log::types::{Offset, ProducerError};
 
@@ -130,7 +130,7 @@ impl ProducerTable {
     pub(crate) fn decide(
         &self,
         claim: &Claim,
-        content: Content,
+        content: BatchContent,
         next: Offset,
     ) -> Result<Option<Decision>, ProducerError> {
         let can_decide = self.is_complete() || !self.needs_rebuild(claim, next);
@@ -140,7 +140,7 @@ impl ProducerTable {
     fn apply_rules(
         &self,
         claim: &Claim,
-        content: Content,
+        content: BatchContent,
         next: Offset,
     ) -> Result<Decision, ProducerError> {
         let stamp = &claim.stamp;
@@ -172,7 +172,12 @@ impl ProducerTable {
     }
 
     /// Notes a batch. Offsets have to ascend from call to call.
-    pub(crate) fn note(&mut self, stamp: ProducerStamp, content: Content, first_offset: Offset) {
+    pub(crate) fn note(
+        &mut self,
+        stamp: ProducerStamp,
+        content: BatchContent,
+        first_offset: Offset,
+    ) {
         let batch = ProducerBatch { stamp, content, first_offset };
         let forgotten = if stamp.epoch == KEY_EPOCH {
             self.note_key(batch)
@@ -274,7 +279,7 @@ impl ProducerTable {
 /// The batches of keys, from the oldest to the newest.
 #[derive(Clone, Debug, Default)]
 pub(super) struct KeyRing {
-    entries: VecDeque<Entry>,
+    entries: VecDeque<KeyRingEntry>,
     /// The number of the oldest entry. The others count on from it, and wrap around.
     first_number: u32,
     /// The number of the newest entry of each chain. The length is a power of two, unless it is 0.
@@ -285,16 +290,16 @@ pub(super) struct KeyRing {
 
 /// The batch of a key. Its epoch and its sequence are the same for all keys.
 #[derive(Clone, Copy, Debug)]
-struct Entry {
+struct KeyRingEntry {
     id: ProducerId,
     /// Little-endian. A `u64` would add four bytes of padding.
     first_offset: [u8; 8],
-    content: Content,
+    content: BatchContent,
     /// How far back the next entry of the chain is; 0 if there is none.
     distance: u32,
 }
 
-impl Entry {
+impl KeyRingEntry {
     const fn to_batch(self) -> ProducerBatch {
         ProducerBatch {
             stamp: ProducerStamp { id: self.id, epoch: KEY_EPOCH, sequence: 0 },
@@ -306,7 +311,7 @@ impl Entry {
 
 impl KeyRing {
     pub(super) fn memory_bytes(&self) -> u64 {
-        (self.entries.capacity() * size_of::<Entry>() + size_of_val(&self.chains[..])) as u64
+        (self.entries.capacity() * size_of::<KeyRingEntry>() + size_of_val(&self.chains[..])) as u64
     }
 
     pub(super) fn batches(&self) -> impl Iterator<Item = ProducerBatch> {
@@ -331,14 +336,14 @@ impl KeyRing {
     }
 
     /// Adds a key that the ring doesn't have.
-    pub(super) fn push(&mut self, id: ProducerId, content: Content, first_offset: Offset) {
+    pub(super) fn push(&mut self, id: ProducerId, content: BatchContent, first_offset: Offset) {
         if self.entries.len() == self.chains.len() {
             self.grow();
         }
         // A clone has no spare capacity, and doubling that could take twice the memory of a full ring.
         self.entries.reserve_exact(self.chains.len() - self.entries.len());
         let first_offset = first_offset.0.to_le_bytes();
-        self.entries.push_back(Entry { id, first_offset, content, distance: 0 });
+        self.entries.push_back(KeyRingEntry { id, first_offset, content, distance: 0 });
         self.link(self.entries.len() - 1);
     }
 

@@ -25,7 +25,7 @@ fn open(dir: &Path) -> Log {
 fn append(producers: &LogProducers, log: &Log, stamp: ProducerStamp, records: &[NewRecord<'_>]) {
     producers.with_table(log, |loaded| {
         let appended = log.append(&Append::new(records)).unwrap();
-        loaded.table.note(stamp, Content::of(records.iter().copied()), appended.first_offset);
+        loaded.table.note(stamp, BatchContent::of(records.iter().copied()), appended.first_offset);
         loaded.advance(log.next_offset(), 100);
     });
     producers.save_if_due(log);
@@ -47,7 +47,8 @@ fn a_table_is_written_and_read_as_ever() {
     append(&producers, &log, stamp(1, 3, 2), &[record(b"d")]);
     assert_eq!(fs::read(dir.path().join("producers")).unwrap(), golden());
     let table = SavedTable::decode(&golden()).unwrap().to_table();
-    let retry = table.decide(&Claim::of(stamp(1, 3, 0)), Content::of(batch.into_iter()), Offset(4));
+    let retry =
+        table.decide(&Claim::of(stamp(1, 3, 0)), BatchContent::of(batch.into_iter()), Offset(4));
     assert_eq!(retry, Ok(Some(Decision::Duplicate(Offset(0)))));
 }
 
@@ -103,7 +104,7 @@ fn the_least_recently_used_table_is_dropped_and_comes_back() {
     let is_loaded = logs.each_ref().map(|(it, _)| it.complete_table(Offset(0)).is_some());
     assert_eq!(is_loaded, [true, false, true]);
     let (producers, log) = &logs[1];
-    let content = Content::of([record(b"x")].into_iter());
+    let content = BatchContent::of([record(b"x")].into_iter());
     let claim = Claim::of(stamp(1, 0, 0));
     let retry = producers.with_table(log, |it| it.table.decide(&claim, content, Offset(1)));
     assert_eq!(retry, Ok(Some(Decision::Duplicate(Offset(0)))));
@@ -130,7 +131,7 @@ fn idle_tables_beyond_the_budget_are_saved_and_dropped_and_come_back() {
     let dir = tempfile::tempdir().unwrap();
     let logs =
         ["a", "b", "c"].map(|name| (LogProducers::new(&budget), open(&dir.path().join(name))));
-    let content = Content::of([record(b"x")].into_iter());
+    let content = BatchContent::of([record(b"x")].into_iter());
     for (producers, log) in &logs {
         append(producers, log, stamp(1, 0, 0), &[record(b"x")]);
         producers.with_table(log, |loaded| {

@@ -13,7 +13,7 @@ use self::scene::{ABORT, COMMIT, Scene, drawing, offsets, offsets_in_runs};
 use crate::log::checking::verify::verify;
 use crate::log::copies::receiver::Receiver;
 use crate::log::format::record::NewRecord;
-use crate::log::transactions::Fate;
+use crate::log::transactions::RecordOutcome;
 use crate::log::types::{CatalogError, Durability, LogError, Offset, TransactionError};
 use crate::log::{Frames, Log, LogConfig, PackOptions, Verdict};
 
@@ -223,7 +223,7 @@ fn a_reader_with_a_removed_segment_open_never_shows_a_record_whose_abort_was_dro
     assert_eq!(scan.next_record().unwrap().unwrap().offset, Offset(0));
     scene.log.truncate_before(Offset(3)).unwrap();
     scene.save();
-    assert_eq!(scene.log.outcomes().fate(1), Fate::Committed, "the abort isn't dropped");
+    assert_eq!(scene.log.outcomes().fate(1), RecordOutcome::Committed, "the abort isn't dropped");
     let result = scan.next_record().unwrap();
     assert!(matches!(result, Err(LogError::OutOfRange { lowest: Offset(3), .. })), "{result:?}");
 }

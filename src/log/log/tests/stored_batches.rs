@@ -31,7 +31,7 @@ use self::producer::Produced;
 use self::random::Random;
 use crate::log::for_tests::verify_on;
 use crate::log::format::record::NewRecord;
-use crate::log::log::producers::Content;
+use crate::log::log::producers::BatchContent;
 use crate::log::system::simulated::{memory_disk, random};
 use crate::log::{
     Appended, BatchCodec, Log, LogConfig, LogError, LogReader, Offset, Origin, ProducerStamp,
@@ -81,7 +81,7 @@ impl Sample {
             StorableRecords::check(codec, &compressed, &plain, produced[0].timestamp_ms)
         });
         if let Some(compressed) = &compressed {
-            assert_eq!(compressed.content(), Content::of(records.iter().map(borrowed)));
+            assert_eq!(compressed.content(), BatchContent::of(records.iter().map(borrowed)));
         }
         Sample { records, compressed, producer }
     }

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
-use crate::log::directory::open_logs::{Files, LogFiles};
+use crate::log::directory::open_logs::{LogFiles, OpenLogFiles};
 use crate::log::log::Log;
 use crate::log::log::producers::{LogProducers, ProducerBudget};
 use crate::log::reading::view::SegmentInfo;
@@ -69,7 +69,7 @@ impl AppliedLog {
             producers: LogProducers::new(budget),
             extent: Mutex::new(extent),
             stable_limit: Mutex::default(),
-            files: LogFiles::new(id, Files::Closed(segments)),
+            files: LogFiles::new(id, OpenLogFiles::Closed(segments)),
             is_deleted: AtomicBool::new(false),
             copy_hold: Mutex::default(),
             is_compaction_requested: AtomicBool::new(false),
@@ -89,11 +89,11 @@ impl AppliedLog {
         self.files.add_first_frames(FirstFrame::of_all(&self.dir, bases));
     }
 
-    pub(super) fn files(&self) -> RwLockReadGuard<'_, Files> {
+    pub(super) fn files(&self) -> RwLockReadGuard<'_, OpenLogFiles> {
         self.files.lock.read()
     }
 
-    pub(super) fn exclusive(&self) -> RwLockWriteGuard<'_, Files> {
+    pub(super) fn exclusive(&self) -> RwLockWriteGuard<'_, OpenLogFiles> {
         self.files.lock.write()
     }
 
@@ -129,7 +129,7 @@ impl AppliedLog {
         let files = self.files();
         let mut extent = self.extent.lock();
         extent.first_local = lowest.clamp(extent.first_local, extent.append_offset);
-        if let Files::Open(log) = &*files {
+        if let OpenLogFiles::Open(log) = &*files {
             log.raise_trimmed_to(extent.first_local);
         }
     }
@@ -168,7 +168,7 @@ impl AppliedLog {
     }
 
     /// Like [`AppliedLog::stored`], for a caller that has locked the `files`.
-    pub(super) fn stored_in(&self, files: &Files) -> StoredLog {
+    pub(super) fn stored_in(&self, files: &OpenLogFiles) -> StoredLog {
         let extent = self.extent();
         let last = files.segments().pop();
         let (segment, position) =

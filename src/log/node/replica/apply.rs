@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 use super::applied_log::AppliedLog;
 use super::round::Command;
 use super::wal_entry::WalEntry;
-use super::{Replica, State};
+use super::{Replica, ReplicaState};
 use crate::locks::Mutex;
 use crate::log::catalog::{Catalog, Checkpoint, Edit, Extent, LogEntry, StoredLog};
-use crate::log::copies::restore::Chunk;
+use crate::log::copies::restore::VerifiedChunk;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
 use crate::log::log::Log;
@@ -204,7 +204,7 @@ impl Replica {
         match command {
             Command::Append(frames) => self.append(&log, entry, frames, source, buffer)?,
             Command::AppendPack(head, frames) => {
-                self.append_pack(&log, Chunk::new(*head, frames.to_vec())?)?
+                self.append_pack(&log, VerifiedChunk::new(*head, frames.to_vec())?)?
             }
             Command::Trim(lowest) => {
                 log.trim(*lowest);
@@ -267,7 +267,7 @@ impl Replica {
         })
     }
 
-    fn append_pack(&self, log: &Arc<AppliedLog>, chunk: Chunk) -> Result<(), LogError> {
+    fn append_pack(&self, log: &Arc<AppliedLog>, chunk: VerifiedChunk) -> Result<(), LogError> {
         let catalog = self.catalog();
         let layout = catalog.pack_layout(catalog.find_staged(&log.name, log.id)?);
         let extent = chunk.follow(log.extent(), u64::MAX)?;
@@ -308,7 +308,7 @@ impl Replica {
     }
 }
 
-impl State {
+impl ReplicaState {
     pub(super) fn change(&mut self, change: impl FnOnce(&mut Catalog)) {
         change(Arc::make_mut(&mut self.catalog));
     }

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::opening::survey::Candidate;
+use crate::log::opening::survey::ShortSegment;
 use crate::log::types::{LogId, Offset};
 
 /// The segments that end too early, by their log and their base offset. Those without a confirmation are pending.
-pub(super) type Candidates = BTreeMap<(LogId, Offset), (Candidate, Option<Confirmation>)>;
+pub(super) type Candidates = BTreeMap<(LogId, Offset), (ShortSegment, Option<Confirmation>)>;
 
 /// What the peers have to confirm: a log has a record with this tag at this offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

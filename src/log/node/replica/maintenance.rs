@@ -22,7 +22,7 @@ use std::time::Duration;
 use super::applied_log::AppliedLog;
 use super::claim::{Claim, Confirmation};
 use super::cut_back::roll_back;
-use super::{Replica, State, check_segments, open_unsynced};
+use super::{Replica, ReplicaState, check_segments, open_unsynced};
 use crate::log::catalog::{
     Catalog, Checkpoint, Extent, LogEntry, LogSettings, StoredLog, counted_for_hold,
 };
@@ -30,20 +30,20 @@ use crate::log::checking::replacement;
 #[cfg(feature = "program")]
 use crate::log::checking::scrub::{FileDamage, SegmentVerdict, check_store};
 use crate::log::copies::receiver::Receiver;
-use crate::log::directory::open_logs::Files;
+use crate::log::directory::open_logs::OpenLogFiles;
 #[cfg(feature = "program")]
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::record::RecordRef;
 use crate::log::log::Log;
 #[cfg(feature = "program")]
 use crate::log::opening::examine::CheckDepth;
-use crate::log::opening::survey::Candidate;
+use crate::log::opening::survey::ShortSegment;
 use crate::log::packing::control::PassControl;
 use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, Packed};
 use crate::log::packing::repair::{EarlyEnd, RepairedSegment, SegmentRepair};
 use crate::log::packing::repair_error::{Protection, RepairError};
 #[cfg(feature = "program")]
-use crate::log::raft::{Identity, RaftDir};
+use crate::log::raft::{NodeIdentity, RaftDir};
 use crate::log::reading::frames::{FrameForm, Frames};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::bounds::lost_start_damage;
@@ -194,7 +194,7 @@ fn keys_of(log: LogId) -> RangeInclusive<(LogId, Offset)> {
 /// The node remembers each answer while it runs, so that closing a log doesn't withhold a confirmed segment again.
 impl Replica {
     /// Replaces a log's candidates with those that opening it has just found, and reports its withheld segments.
-    pub(super) fn adopt_candidates(&self, log: &AppliedLog, open: &Log, found: Vec<Candidate>) {
+    pub(super) fn adopt_candidates(&self, log: &AppliedLog, open: &Log, found: Vec<ShortSegment>) {
         let mut confirmed = Vec::new();
         let mut candidates = self.candidates.lock();
         let earlier = BTreeMap::from_iter(candidates.extract_if(keys_of(log.id), |_, _| true));
@@ -212,7 +212,7 @@ impl Replica {
     }
 
     /// Puts candidates into their log, and reports the damage that remains.
-    fn take_confirmed(&self, log: &AppliedLog, open: &Log, confirmed: &[Candidate]) {
+    fn take_confirmed(&self, log: &AppliedLog, open: &Log, confirmed: &[ShortSegment]) {
         let taken = confirmed.iter().filter(|candidate| open.take_confirmed(&candidate.segment));
         let mut damage = Vec::from_iter(taken.filter_map(|candidate| candidate.damage.clone()));
         let first_local = log.extent().first_local;
@@ -330,7 +330,7 @@ impl Replica {
         }
         let raft = RaftDir::of(&self.folder.root);
         // Only the WAL's identity counts the starts.
-        let identity = Identity { n_starts: 0, ..self.wal.identity() };
+        let identity = NodeIdentity { n_starts: 0, ..self.wal.identity() };
         let id = rewrite_if_damaged(&raft.path(FileKind::Id), item::is_single, || {
             identity.save_with_wal(&raft)
         })?;
@@ -774,7 +774,7 @@ impl Replica {
 
             let log = match old.get(&entry.id).zip(paused.get_mut(&entry.id)) {
                 Some((log, files)) => {
-                    **files = Files::Closed(segments.clone());
+                    **files = OpenLogFiles::Closed(segments.clone());
                     log.producers.forget();
                     log.set_extent(stored.extent);
                     Arc::clone(log)
@@ -797,7 +797,7 @@ impl Replica {
         let mut deleted =
             Vec::from_iter(old.values().filter(|log| !logs.contains_key(&log.id)).cloned());
         deleted.iter().for_each(|log| log.mark_deleted());
-        let replaced = std::mem::replace(&mut *self.state(), State::at(checkpoint, logs));
+        let replaced = std::mem::replace(&mut *self.state(), ReplicaState::at(checkpoint, logs));
         drop(paused);
 
         deleted.extend(replaced.deleted);
@@ -812,7 +812,7 @@ impl Replica {
         &self,
         snapshot: &Checkpoint,
         entry: &LogEntry,
-        closed: Option<&Files>,
+        closed: Option<&OpenLogFiles>,
     ) -> Result<StoredLog, LogError> {
         let mut extent = snapshot.logs[&entry.id].extent;
         let log = self.log(entry.id);

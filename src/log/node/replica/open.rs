@@ -12,7 +12,7 @@ use super::cut_back::roll_back;
 use super::lost_dirs::LostDirs;
 use super::round::{Command, Round};
 use super::wal_entry::{EntryKind, WalEntry};
-use super::{Replica, State, check_segments, has_peers};
+use super::{Replica, ReplicaState, check_segments, has_peers};
 use crate::locks::Mutex;
 use crate::log::catalog::{
     Ballast, Catalog, Checkpoint, Edit, Extent, LogsFolder, SharedCatalog, StoredLog,
@@ -28,13 +28,13 @@ use crate::log::format::message::DecodeError;
 use crate::log::log::Log;
 use crate::log::log::producers::ProducerBudget;
 use crate::log::node::wal::{
-    Boundary, Control, Entry, Identity, MemberLog, Payload, Seat, StoredEntry, StoredPayload,
-    Summary,
+    Boundary, Control, MemberLog, NewEntry, NodeIdentity, Payload, Seat, StoredEntry,
+    StoredPayload, Summary,
 };
 use crate::log::raft::RaftDir;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::view::SegmentInfo;
-use crate::log::segment::bounds::Bounds;
+use crate::log::segment::bounds::LogBounds;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::overlap::overlap_syncs;
@@ -178,7 +178,7 @@ impl Replica {
 
         let default = Arc::clone(&logs[&LogId::default()]);
         let wal = Arc::new(wal);
-        let state = Mutex::new(State::at(Arc::new(checkpoint), logs));
+        let state = Mutex::new(ReplicaState::at(Arc::new(checkpoint), logs));
         let replica = Replica {
             wal,
             folder,
@@ -315,14 +315,17 @@ impl Replica {
     }
 }
 
-impl State {
+impl ReplicaState {
     /// The state of a checkpoint, whose `logs` have to be closed.
-    pub(super) fn at(durable: Arc<Checkpoint>, logs: BTreeMap<LogId, Arc<AppliedLog>>) -> State {
+    pub(super) fn at(
+        durable: Arc<Checkpoint>,
+        logs: BTreeMap<LogId, Arc<AppliedLog>>,
+    ) -> ReplicaState {
         durable
             .catalog
             .stored_logs()
             .for_each(|entry| logs[&entry.id].follow(None, &entry.numbers));
-        let mut state = State {
+        let mut state = ReplicaState {
             applied: durable.last,
             last_round: durable.last_round,
             n_appended: durable.n_appended,
@@ -364,7 +367,7 @@ pub(super) fn migrate(root: &LogDir, config: &ReplicaConfig) -> Result<MemberLog
     // Opening the old log has counted this start, and opening the WAL will count it again, so subtract one. Peers
     // compare these counts to detect a disk that has gone back in time, and a count that is too high would make this
     // disk look newer than it is.
-    let before_start = Identity { n_starts: identity.n_starts - 1, ..identity };
+    let before_start = NodeIdentity { n_starts: identity.n_starts - 1, ..identity };
     let wal = create_wal(root, config, before_start, &checkpoint)?;
     if let Some(vote) = old.vote() {
         wal.save_vote(vote)?;
@@ -399,7 +402,7 @@ fn copy(entry: &StoredEntry, wal: &MemberLog) -> Result<(), LogError> {
     };
     let records = &[WalEntry { kind, bytes }.to_record()];
     let payload = Payload::Batch { records, expected_offset: None };
-    wal.append(&[Entry { id: entry.id, payload }]).map(drop)
+    wal.append(&[NewEntry { id: entry.id, payload }]).map(drop)
 }
 
 /// The largest frame that nodes can send to each other.
@@ -484,7 +487,7 @@ impl Replica {
             ..Checkpoint::of_boundary(boundary)
         };
 
-        let identity = Identity { node, cluster, n_starts: 0 };
+        let identity = NodeIdentity { node, cluster, n_starts: 0 };
         let wal = create_wal(root, &config, identity, &checkpoint)?;
         commit(root, identity, &checkpoint)?;
         drop(default);
@@ -512,7 +515,7 @@ fn close_intact(log: &Log) -> Result<StoredLog, LogError> {
     }
     log.close()?;
     // From now on, the checkpoint has the log's bounds.
-    Bounds::remove(log.dir())?;
+    LogBounds::remove(log.dir())?;
     // Sync all files, because the log may have been written by a program that never syncs, such as the Go original.
     log.sync_all_files()?;
     stored_end(log, log.first_local(), log.append_offset())
@@ -540,7 +543,7 @@ pub(super) fn stored_end(log: &Log, start: Offset, end: Offset) -> Result<Stored
 fn create_wal(
     root: &LogDir,
     config: &ReplicaConfig,
-    identity: Identity,
+    identity: NodeIdentity,
     checkpoint: &Checkpoint,
 ) -> Result<MemberLog, LogError> {
     let dir = root.wal();
@@ -561,7 +564,7 @@ fn create_wal(
 /// The commit point: from here on, the directory belongs to a node with a WAL.
 pub(super) fn commit(
     root: &LogDir,
-    identity: Identity,
+    identity: NodeIdentity,
     checkpoint: &Checkpoint,
 ) -> Result<(), LogError> {
     let raft = RaftDir::of(root);
@@ -699,7 +702,7 @@ impl Replica {
         let entry = WalEntry { kind: EntryKind::Round, bytes: &bytes };
         let id = EntryId { index: last.index + 1, ..last };
         let payload = Payload::Batch { records: &[entry.to_record()], expected_offset: None };
-        self.wal.append(&[Entry { id, payload }])?;
+        self.wal.append(&[NewEntry { id, payload }])?;
         self.wal.sync()?;
         self.wal.commit(id.index)?;
         self.apply(id, Some(entry), &mut |_| {}).map(drop)

@@ -6,7 +6,7 @@ use crate::log::types::{EntryId, Offset};
 
 /// An entry to be appended.
 #[derive(Clone, Debug)]
-pub struct Entry<'a> {
+pub struct NewEntry<'a> {
     /// The entry's ID. The index is one more than the previous entry's.
     pub id: EntryId,
     /// The entry's content.
@@ -34,7 +34,7 @@ pub enum Payload<'a> {
 
 /// The result of appending an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stored {
+pub enum AppendedEntry {
     /// A control entry was stored.
     Control,
     /// The records of a batch were stored.
@@ -85,12 +85,12 @@ pub struct Lag {
 impl StoredEntry {
     /// The entry as another node appends it.
     #[must_use]
-    pub fn as_received(&self) -> Entry<'_> {
+    pub fn as_received(&self) -> NewEntry<'_> {
         let payload = match &self.payload {
             StoredPayload::Control(control) => Payload::Control(control.clone()),
             StoredPayload::Frames(frames) => Payload::Frames(frames),
         };
-        Entry { id: self.id, payload }
+        NewEntry { id: self.id, payload }
     }
 }
 

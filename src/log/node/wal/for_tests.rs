@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{Boundary, Identity, MemberLog};
+use super::{Boundary, MemberLog, NodeIdentity};
 use crate::log::checking::losses;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::LogDir;
@@ -38,7 +38,13 @@ impl MemberLog {
         }
         losses::check(&dir)?;
         MemberLog::remove_empty_log(&dir)?;
-        MemberLog::create_in(dir, lock, config, Identity { node, cluster, n_starts: 0 }, snapshot)
+        MemberLog::create_in(
+            dir,
+            lock,
+            config,
+            NodeIdentity { node, cluster, n_starts: 0 },
+            snapshot,
+        )
     }
 
     /// [`MemberLog::open_on`] the real file system.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::entry_index::EntryIndex;
 use super::read::entry_id;
-use super::{Entry, MemberLog, Payload, RaftFiles};
+use super::{MemberLog, NewEntry, Payload, RaftFiles};
 use crate::locks::Mutex;
 use crate::log::catalog::{CatalogFile, LogsFolder};
 use crate::log::checking::losses::{self, view};
@@ -14,12 +14,12 @@ use crate::log::format::frame::BatchFields;
 use crate::log::format::item::{self, FileKind};
 use crate::log::log::Log;
 use crate::log::raft::{
-    Boundary, CommittedFile, Control, ControlLog, DurableFile, FreshStart, Identity, Journal,
-    Pending, RaftDir, Vote, Watermark,
+    Boundary, CommittedFile, Control, ControlLog, DurableFile, FreshStart, Journal, NodeIdentity,
+    PendingRemoval, RaftDir, Vote, Watermark,
 };
 use crate::log::reading::scan::Scan;
 use crate::log::reading::view::View;
-use crate::log::system::dir::{Listing, LogDir};
+use crate::log::system::dir::{DirListing, LogDir};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 #[cfg(feature = "program")]
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
@@ -42,7 +42,7 @@ impl MemberLog {
         dir: LogDir,
         lock: WriterLock,
         config: LogConfig,
-        identity: Identity,
+        identity: NodeIdentity,
         snapshot: &Boundary,
     ) -> Result<MemberLog, LogError> {
         let raft = RaftDir::of(&dir);
@@ -86,12 +86,12 @@ impl MemberLog {
         // Before recovery, which would take what is left of an acknowledged batch for a torn tail.
         losses::check(&dir)?;
 
-        let mut identity = Identity::load(&raft)?;
+        let mut identity = NodeIdentity::load(&raft)?;
         let watermark = Watermark::load(&raft, identity)?;
         let vote = Vote::load(&raft)?;
         let journal = Journal::open(&raft)?;
 
-        if journal.state().pending() == Some(Pending::Wipe) {
+        if journal.state().pending() == Some(PendingRemoval::Wipe) {
             for segment in dir.list()?.segments.into_iter().rev() {
                 dir.remove_segment(segment)?;
             }
@@ -166,11 +166,11 @@ impl MemberLog {
     fn end_of_entries(&self, controls: &ControlLog) -> Result<Offset, LogError> {
         let next_offset = self.log.append_offset();
         match controls.pending() {
-            Some(Pending::Truncate { after }) => {
+            Some(PendingRemoval::Truncate { after }) => {
                 self.first_record_of(after.map_or(0, |after| after + 1), next_offset)
             }
             // A log that is wiped was emptied before it was opened.
-            Some(Pending::Wipe) | None => Ok(next_offset),
+            Some(PendingRemoval::Wipe) | None => Ok(next_offset),
         }
     }
 
@@ -217,7 +217,7 @@ impl MemberLog {
     pub(in crate::log) fn remove_empty_log(dir: &LogDir) -> Result<(), LogError> {
         let folder = LogsFolder::of(dir);
         let catalog_path = CatalogFile::new(folder.clone()).path();
-        let Listing { segments, has_producers, .. } = dir.list()?;
+        let DirListing { segments, has_producers, .. } = dir.list()?;
         let mut is_used = false;
         for segment in segments.iter().filter(|segment| segment.has_store) {
             let path = dir.store_path(segment.base);
@@ -407,7 +407,7 @@ impl MemberLog {
         }
         // If an earlier attempt got this far, a lower count would look like an old copy of `id`.
         let n_starts = if self.identity.node == node { self.identity.n_starts } else { 1 };
-        self.identity = Identity { node, cluster, n_starts };
+        self.identity = NodeIdentity { node, cluster, n_starts };
         self.identity.save(&raft)?;
         let watermark = self.durable_file().watermark();
         *self.durable_file() = DurableFile::create(&raft, self.identity, watermark)?;
@@ -429,7 +429,7 @@ impl MemberLog {
         let term = newest.map_or(0, |newest| newest + 1);
         self.save_vote(Vote { term, node: Some(node), committed: true })?;
         let id = EntryId { index: last.map_or(0, |last| last.index + 1), term };
-        self.append(&[Entry { id, payload: Payload::Control(control) }]).map(drop)
+        self.append(&[NewEntry { id, payload: Payload::Control(control) }]).map(drop)
     }
 }
 
@@ -451,8 +451,8 @@ impl MemberLog {
         let start = snapshot.next_offset.max(view.first_local());
         let next_offset = match controls.pending() {
             None => view.append_offset().max(start),
-            Some(Pending::Truncate { after }) => MemberLog::end_of(&view, start, after)?,
-            Some(Pending::Wipe) => snapshot.next_offset,
+            Some(PendingRemoval::Truncate { after }) => MemberLog::end_of(&view, start, after)?,
+            Some(PendingRemoval::Wipe) => snapshot.next_offset,
         };
         let last_batch = match next_offset > start {
             true => Some(view.with_record(Offset(next_offset.0 - 1), entry_id)?),
@@ -486,9 +486,9 @@ impl MemberLog {
 }
 
 fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {
-    let identity = Identity::load(raft)?;
+    let identity = NodeIdentity::load(raft)?;
     if let Some(FreshStart { node, cluster, members }) = FreshStart::load(raft)? {
-        let identity = Identity { node, cluster, n_starts: 0 };
+        let identity = NodeIdentity { node, cluster, n_starts: 0 };
         return Ok(Seat { identity, members: Some(members) });
     }
     let members = controls.membership_at(u64::MAX).map(|(_, members)| members.to_vec());
@@ -501,7 +501,7 @@ fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Seat {
     /// The node's ID, cluster ID and incarnation.
-    pub identity: Identity,
+    pub identity: NodeIdentity,
     /// The newest membership that it knows, as encoded by the consensus layer; `None` if, as far as this node knows,
     /// the cluster hasn't been bootstrapped.
     pub members: Option<Vec<u8>>,
@@ -554,9 +554,10 @@ impl MemberLog {
         let id = rewrite_if_damaged(
             &dir.path(FileKind::Id),
             |bytes| {
-                item::is_single(bytes) && Identity::load(dir).is_ok_and(|it| it == self.identity)
+                item::is_single(bytes)
+                    && NodeIdentity::load(dir).is_ok_and(|it| it == self.identity)
             },
-            || Identity::save(&self.identity, dir),
+            || NodeIdentity::save(&self.identity, dir),
         )?;
         let vote = rewrite_if_damaged(
             &dir.path(FileKind::Vote),

@@ -6,7 +6,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::format::record::NewRecord;
-use crate::log::node::wal::{Boundary, Entry, EntryId, Payload};
+use crate::log::node::wal::{Boundary, EntryId, NewEntry, Payload};
 use crate::log::types::{LogConfig, Offset};
 
 const WHO: (u64, u64) = (7, 70);
@@ -25,12 +25,12 @@ fn id(index: u64, term: u64) -> EntryId {
     EntryId { index, term }
 }
 
-fn blank(index: u64, term: u64) -> Entry<'static> {
-    Entry { id: id(index, term), payload: Payload::Control(Control::Blank) }
+fn blank(index: u64, term: u64) -> NewEntry<'static> {
+    NewEntry { id: id(index, term), payload: Payload::Control(Control::Blank) }
 }
 
-fn batch<'a>(index: u64, term: u64, records: &'a [NewRecord<'a>]) -> Entry<'a> {
-    Entry { id: id(index, term), payload: Payload::Batch { records, expected_offset: None } }
+fn batch<'a>(index: u64, term: u64, records: &'a [NewRecord<'a>]) -> NewEntry<'a> {
+    NewEntry { id: id(index, term), payload: Payload::Batch { records, expected_offset: None } }
 }
 
 /// A log with the entries 0 to 9 of term 1: a blank one, and batches of two records.
@@ -40,8 +40,8 @@ fn with_ten() -> (TempDir, MemberLog) {
     let batches = (1..10).map(|index| batch(index, 1, &records));
     let entries: Vec<_> = [blank(0, 1)].into_iter().chain(batches).collect();
     let stored = member.append(&entries).expect("entries");
-    assert_eq!(stored[0], Stored::Control);
-    assert_eq!(stored[9], Stored::Records { first: Offset(16), next: Offset(18) });
+    assert_eq!(stored[0], AppendedEntry::Control);
+    assert_eq!(stored[9], AppendedEntry::Records { first: Offset(16), next: Offset(18) });
     (dir, member)
 }
 
@@ -85,7 +85,7 @@ fn users_see_committed_batches_here_and_in_other_processes() {
     assert_eq!(rejected.code(), "cluster_member");
     let member = MemberLog::open(&path, small()).expect("the member");
     assert_eq!((member.committed(), member.last()), (Some(id(4, 1)), Some(id(9, 1))));
-    assert_eq!(member.identity(), Identity { node: 7, cluster: 70, n_starts: 2 });
+    assert_eq!(member.identity(), NodeIdentity { node: 7, cluster: 70, n_starts: 2 });
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn another_leaders_entries_take_the_place_of_truncated_ones() {
     assert_eq!(member.append(&[blank(8, 2)]).expect_err("a gap").code(), "entry_refused");
     assert_eq!(member.append(&[blank(7, 0)]).expect_err("an old term").code(), "entry_refused");
     let stored = member.append(&[blank(7, 2), batch(8, 2, &records)]).expect("entries");
-    assert_eq!(stored[1], Stored::Records { first: Offset(12), next: Offset(13) });
+    assert_eq!(stored[1], AppendedEntry::Records { first: Offset(12), next: Offset(13) });
     drop(member);
     let member = MemberLog::open(&dir.path().join("log"), small()).expect("the member");
     assert_eq!((member.refusal().is_none(), member.last()), (true, Some(id(8, 2))));
@@ -110,13 +110,13 @@ fn another_leaders_entries_take_the_place_of_truncated_ones() {
 fn a_batch_that_names_another_offset_becomes_a_void() {
     let (_dir, member) = with_ten();
     let records = [NewRecord::new(b"a")];
-    let expecting = |index, offset| Entry {
+    let expecting = |index, offset| NewEntry {
         id: id(index, 1),
         payload: Payload::Batch { records: &records, expected_offset: Some(Offset(offset)) },
     };
     let stored = member.append(&[expecting(10, 18), expecting(11, 18), expecting(12, 19)]);
-    let void = Stored::Void { expected: Offset(18), next: Offset(19) };
-    let at = |first| Stored::Records { first: Offset(first), next: Offset(first + 1) };
+    let void = AppendedEntry::Void { expected: Offset(18), next: Offset(19) };
+    let at = |first| AppendedEntry::Records { first: Offset(first), next: Offset(first + 1) };
     assert_eq!(stored.expect("entries"), [at(18), void, at(19)]);
     let entries = member.entries(11..12, u64::MAX).expect("an entry");
     let control = Control::Void { expected: Offset(18), next: Offset(19) };
@@ -204,7 +204,7 @@ fn the_committed_records_never_begin_after_their_end() {
     let member = MemberLog::create(&dir.path().join("log"), config, WHO, &Boundary::default());
     let member = member.expect("a new member");
     let records = [NewRecord::new(b"a")];
-    let floor = |index, floor| Entry {
+    let floor = |index, floor| NewEntry {
         id: id(index, 1),
         payload: Payload::Control(Control::Floor(Offset(floor))),
     };
@@ -230,7 +230,8 @@ fn who_learns_that_an_entry_is_committed_can_read_its_records() {
     const N_BATCHES: u64 = 20_000;
     let (_dir, member) = new_member();
     let records = [NewRecord::new(b"a")];
-    let entries: Vec<Entry<'_>> = (0..N_BATCHES).map(|index| batch(index, 1, &records)).collect();
+    let entries: Vec<NewEntry<'_>> =
+        (0..N_BATCHES).map(|index| batch(index, 1, &records)).collect();
     member.append(&entries).expect("entries");
     std::thread::scope(|scope| {
         scope.spawn(|| (0..N_BATCHES).for_each(|index| member.commit(index).expect("a commit")));
@@ -305,7 +306,7 @@ fn eviction_follows_the_end_through_all_segments() {
     let mut evicted = Evicted::default();
     let mut ends = Vec::from_iter((0..32).map(|index| {
         let payload = Payload::Batch { records, expected_offset: None };
-        wal.append(&[Entry { id: EntryId { index, term: 1 }, payload }]).expect("an entry");
+        wal.append(&[NewEntry { id: EntryId { index, term: 1 }, payload }]).expect("an entry");
         wal.evict_old_pages(&mut evicted);
         (evicted.0.0, evicted.1 / 1_000_000)
     }));

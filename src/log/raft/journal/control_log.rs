@@ -13,12 +13,12 @@ use crate::log::types::{EntryId, Offset};
 pub(in crate::log) struct ControlLog {
     snapshot: Boundary,
     entries: BTreeMap<u64, ControlEntry>,
-    pending: Option<Pending>,
+    pending: Option<PendingRemoval>,
 }
 
 /// A removal from the log that is in progress. After a crash, it must be repeated before anything else is done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::log) enum Pending {
+pub(in crate::log) enum PendingRemoval {
     /// All entries after the one with this index; after `None`, every one.
     Truncate { after: Option<u64> },
     /// All records: they don't belong to the history of the snapshot.
@@ -28,7 +28,11 @@ pub(in crate::log) enum Pending {
 impl ControlLog {
     /// A log that begins at `snapshot`, with nothing in it. With `wipe`, records are still to be removed.
     pub(super) fn new(snapshot: Boundary, wipe: bool) -> ControlLog {
-        ControlLog { snapshot, entries: BTreeMap::new(), pending: wipe.then_some(Pending::Wipe) }
+        ControlLog {
+            snapshot,
+            entries: BTreeMap::new(),
+            pending: wipe.then_some(PendingRemoval::Wipe),
+        }
     }
 
     pub(in crate::log) fn snapshot(&self) -> &Boundary {
@@ -60,7 +64,7 @@ impl ControlLog {
         self.apply(ControlItem::Entries(entries));
     }
 
-    pub(in crate::log) fn pending(&self) -> Option<Pending> {
+    pub(in crate::log) fn pending(&self) -> Option<PendingRemoval> {
         self.pending
     }
 
@@ -107,7 +111,7 @@ impl ControlLog {
 
     /// The items of a new journal with the same state. Must not be called during a tail truncation.
     pub(super) fn to_items(&self) -> impl Iterator<Item = ControlItem> {
-        let wipe = self.pending == Some(Pending::Wipe);
+        let wipe = self.pending == Some(PendingRemoval::Wipe);
         let start = ControlItem::Start { snapshot: self.snapshot.clone(), wipe };
         let entries = self.entries.values().map(|entry| ControlItem::Entries(vec![entry.clone()]));
         iter::once(start).chain(entries)
@@ -148,7 +152,7 @@ impl ControlLog {
             }
             ControlItem::Cut { after } => {
                 self.entries.retain(|index, _| Some(*index) <= after);
-                self.pending = Some(Pending::Truncate { after });
+                self.pending = Some(PendingRemoval::Truncate { after });
             }
             ControlItem::Done => self.pending = None,
         }

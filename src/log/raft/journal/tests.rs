@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use super::control_log::Pending;
+use super::control_log::PendingRemoval;
 use super::*;
 use crate::log::format::item;
 use crate::log::format::message::DecodeError;
@@ -80,7 +80,7 @@ fn what_is_being_removed_is_known_until_it_is_gone() {
     journal.add_entries(&[entry(0, 0, members("a"))]).expect("added");
     journal.begin_truncation(None).expect("begun");
     let mut journal = reopened(&dir);
-    assert_eq!(journal.state().pending(), Some(Pending::Truncate { after: None }));
+    assert_eq!(journal.state().pending(), Some(PendingRemoval::Truncate { after: None }));
     assert!(journal.state().entries().is_empty());
     journal.add_entries(&[entry(0, 1, Control::Blank)]).expect_err("the records may be there");
     journal.replace(snapshot(7, 3), Keep::EntriesAfter).expect_err("nor is it known what is kept");

@@ -20,7 +20,7 @@ pub(super) struct IsolationState {
 }
 
 /// How a scan goes on after a look at its next record.
-pub(super) enum Step {
+pub(super) enum IsolationStep {
     Lend,
     /// The scan has moved on, or has to load the stable offset again.
     Repeat,
@@ -50,25 +50,25 @@ impl IsolationState {
         self.passed = TransactionHint::NONE;
     }
 
-    pub(super) fn pass(&mut self, hint: TransactionHint) -> Step {
+    pub(super) fn pass(&mut self, hint: TransactionHint) -> IsolationStep {
         if hint != TransactionHint::UNKNOWN {
             self.passed = hint;
         }
-        Step::Lend
+        IsolationStep::Lend
     }
 
-    pub(super) fn count_skipped(&mut self, n_bytes: u64) -> Step {
+    pub(super) fn count_skipped(&mut self, n_bytes: u64) -> IsolationStep {
         self.skipped_bytes = self.skipped_bytes.saturating_add(n_bytes);
         self.count_passed(n_bytes)
     }
 
     /// Counts bytes towards the next pause.
-    pub(super) fn count_passed(&mut self, n_bytes: u64) -> Step {
+    pub(super) fn count_passed(&mut self, n_bytes: u64) -> IsolationStep {
         self.skipped_since_pause = self.skipped_since_pause.saturating_add(n_bytes);
         if self.skipped_since_pause < self.max_skipped_bytes {
-            return Step::Repeat;
+            return IsolationStep::Repeat;
         }
         self.skipped_since_pause = 0;
-        Step::Pause
+        IsolationStep::Pause
     }
 }

@@ -6,11 +6,11 @@
 use std::sync::{Arc, Weak};
 
 use super::Scan;
-use super::isolation_state::Step;
+use super::isolation_state::IsolationStep;
 use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::frames::frame_cursor::run::RunRequest;
-use crate::log::frames::selection::{Part, Selector, Sieve, Visitor};
+use crate::log::frames::selection::{RecordPart, Selector, Sieve, Visitor};
 use crate::log::reading::fingerprint::Fingerprint;
 use crate::log::types::{LogError, Offset, Position};
 
@@ -71,7 +71,7 @@ impl Scan {
                     return Ok(VisitEnd::Stopped);
                 }
                 if selector.is_some()
-                    && matches!(self.isolation.count_passed(block_bytes), Step::Pause)
+                    && matches!(self.isolation.count_passed(block_bytes), IsolationStep::Pause)
                 {
                     return Ok(VisitEnd::Paused);
                 }
@@ -108,7 +108,9 @@ impl Scan {
             }
             n_bytes += run_bytes;
             n_visited += n_bytes;
-            if selector.is_some() && matches!(self.isolation.count_passed(n_bytes), Step::Pause) {
+            if selector.is_some()
+                && matches!(self.isolation.count_passed(n_bytes), IsolationStep::Pause)
+            {
                 return Ok(VisitEnd::Paused);
             }
         }
@@ -354,7 +356,7 @@ impl Scan {
         }
 
         if let Some(selector) = selector
-            && part == Some(Part::KeyOrHeader)
+            && part == Some(RecordPart::KeyOrHeader)
         {
             if !columns.fields().is_ok_and(|fields| selector.find_literal(&fields).is_none()) {
                 return Some(0);

@@ -5,7 +5,7 @@ use crate::log::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_fra
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::StoredFrame;
 use crate::log::format::{compression, frame};
-use crate::log::frames::expansion_cache::Key;
+use crate::log::frames::expansion_cache::ExpansionKey;
 use crate::log::types::{CorruptReason, Offset};
 
 /// The checksum with its tag, which follows the data of a block.
@@ -63,9 +63,9 @@ impl Block {
         Columns::parse(&self.header, self.data()).ok().filter(|columns| columns.are_ordinary)
     }
 
-    pub(super) fn cache_key(&self) -> Key {
+    pub(super) fn cache_key(&self) -> ExpansionKey {
         let checksum = self.stored.last_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
-        Key { offsets: self.header.offsets.clone(), n_bytes: self.stored_bytes, checksum }
+        ExpansionKey { offsets: self.header.offsets.clone(), n_bytes: self.stored_bytes, checksum }
     }
 
     /// Where the next block begins.

@@ -22,7 +22,7 @@ const MIN_CACHED_BYTES: u64 = 128 << 10;
 
 /// What a pack has at an offset.
 #[derive(Debug)]
-pub(in crate::log) enum Found {
+pub(in crate::log) enum FoundInPack {
     /// The frame cursor is at the record, and reads all before `until`. Their frames end at or before `end`.
     Run {
         until: Offset,
@@ -116,27 +116,32 @@ impl PackCursor {
         &mut self,
         frames: &mut FrameCursor,
         offset: Offset,
-    ) -> io::Result<Found> {
+    ) -> io::Result<FoundInPack> {
         loop {
             let span = match &mut self.entered {
                 Some(entered) if offset < entered.block.end().offset => {
                     let start = BlockStart { offset, position: entered.block.header.position };
                     let end = entered.block.end();
-                    let damaged = |reason| Found::Damaged(DamagedBlocks { start, end, reason });
+                    let damaged =
+                        |reason| FoundInPack::Damaged(DamagedBlocks { start, end, reason });
                     return Ok(entered.seek(frames, offset).unwrap_or_else(damaged));
                 }
                 _ => self.next_span(offset)?,
             };
             match span {
                 Span::Block(block) => self.entered = Some(EnteredBlock::new(block)),
-                Span::Damaged(damaged) => return Ok(Found::Damaged(damaged)),
+                Span::Damaged(damaged) => return Ok(FoundInPack::Damaged(damaged)),
             }
         }
     }
 
-    /// After [`Found::Lost`]: loads the tombstones that stand for the first lost records from `offset` on.
-    pub(in crate::log) fn tombstones(&self, frames: &mut FrameCursor, offset: Offset) -> Found {
-        let Some(entered) = &self.entered else { return Found::Lost { until: offset } };
+    /// After [`FoundInPack::Lost`]: loads the tombstones that stand for the first lost records from `offset` on.
+    pub(in crate::log) fn tombstones(
+        &self,
+        frames: &mut FrameCursor,
+        offset: Offset,
+    ) -> FoundInPack {
+        let Some(entered) = &self.entered else { return FoundInPack::Lost { until: offset } };
         let header = &entered.block.header;
         let tombstone = NewRecord { record_type: TYPE_LOST, ..NewRecord::default() };
         let timestamp_us = Some(header.timestamp_us);
@@ -151,7 +156,7 @@ impl PackCursor {
         }
         let end = bytes.len() as u64;
         frames.load(bytes, offset);
-        Found::Run { until, end }
+        FoundInPack::Run { until, end }
     }
 }
 
@@ -161,7 +166,11 @@ impl EnteredBlock {
         EnteredBlock { block, slices: Slices::default(), loaded_to, loaded_bytes: 0 }
     }
 
-    fn seek(&mut self, frames: &mut FrameCursor, offset: Offset) -> Result<Found, CorruptReason> {
+    fn seek(
+        &mut self,
+        frames: &mut FrameCursor,
+        offset: Offset,
+    ) -> Result<FoundInPack, CorruptReason> {
         if offset >= self.loaded_to {
             let (offsets, bytes) = self.frames_around(offset, frames.cached_as.as_deref())?;
             self.loaded_to = offsets.end;
@@ -202,9 +211,9 @@ fn seek_in_loaded(
     offset: Offset,
     until: Offset,
     end: u64,
-) -> Result<Found, CorruptReason> {
+) -> Result<FoundInPack, CorruptReason> {
     if header.kind == BlockKind::Lost {
-        return Ok(Found::Lost { until });
+        return Ok(FoundInPack::Lost { until });
     }
 
     if header.kind == BlockKind::Batch {
@@ -212,7 +221,7 @@ fn seek_in_loaded(
             // The frame is in memory, and was checked with its block.
             frames.advance_towards(offset, end).map_err(|_| MALFORMED_PACK)?;
         }
-        return Ok(Found::Run { until, end });
+        return Ok(FoundInPack::Run { until, end });
     }
 
     if header.is_dense() {
@@ -220,7 +229,7 @@ fn seek_in_loaded(
             let (skipped, _) = split_frame(frames.held())?;
             frames.skip(skipped.len() as u64, frames.expected().next());
         }
-        return Ok(Found::Run { until, end });
+        return Ok(FoundInPack::Run { until, end });
     }
 
     while !frames.held().is_empty() {
@@ -228,13 +237,13 @@ fn seek_in_loaded(
         // The block's checksum holds, and the cursor verifies the record's own when it reads it.
         let found = frame::decode_with(bytes, true)?.offset;
         if found > offset {
-            return Ok(Found::Removed { until: found.min(until) });
+            return Ok(FoundInPack::Removed { until: found.min(until) });
         }
         if found == offset {
             frames.skip(0, offset);
-            return Ok(Found::Run { until: offset.next(), end });
+            return Ok(FoundInPack::Run { until: offset.next(), end });
         }
         frames.skip(bytes.len() as u64, found.next());
     }
-    Ok(Found::Removed { until })
+    Ok(FoundInPack::Removed { until })
 }

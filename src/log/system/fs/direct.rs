@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use rustix::fs::{OFlags, fcntl_setfl};
 
 use super::interface::{Access, StorageFile};
-use super::place::Place;
+use super::place::FilePlace;
 use crate::locks::Mutex;
 use crate::log::system::mmap::Mapping;
 use crate::platform;
@@ -26,13 +26,13 @@ const CHUNK_BYTES: usize = 128 << 10;
 #[derive(Debug)]
 pub(in crate::log) struct DirectFile {
     file: File,
-    chunk: Mutex<Chunk>,
+    chunk: Mutex<AlignedChunk>,
     n_read_bytes: AtomicU64,
     is_cancelled: AtomicBool,
 }
 
 #[derive(Debug)]
-struct Chunk {
+struct AlignedChunk {
     /// Has room for a chunk at an aligned address.
     memory: Vec<u8>,
     /// The part of the file that it holds.
@@ -41,12 +41,15 @@ struct Chunk {
 
 impl DirectFile {
     pub(in crate::log) fn open(path: &Path) -> io::Result<DirectFile> {
-        let file = File::from(Place::of(path)?.open(OFlags::RDONLY)?);
+        let file = File::from(FilePlace::of(path)?.open(OFlags::RDONLY)?);
         // Without direct I/O, the reads go through the page cache.
         let _ = platform::bypass_cache(&file);
         Ok(DirectFile {
             file,
-            chunk: Mutex::new(Chunk { memory: vec![0; CHUNK_BYTES + ALIGNMENT], held: 0..0 }),
+            chunk: Mutex::new(AlignedChunk {
+                memory: vec![0; CHUNK_BYTES + ALIGNMENT],
+                held: 0..0,
+            }),
             n_read_bytes: AtomicU64::new(0),
             is_cancelled: AtomicBool::new(false),
         })
@@ -87,7 +90,7 @@ impl StorageFile for DirectFile {
         if self.is_cancelled() {
             return Err(io::Error::other("the read was cancelled"));
         }
-        let Chunk { memory, held } = &mut *self.chunk.lock();
+        let AlignedChunk { memory, held } = &mut *self.chunk.lock();
         let padding = memory.as_ptr().align_offset(ALIGNMENT);
         let chunk = &mut memory[padding..][..CHUNK_BYTES];
         if !held.contains(&position) {

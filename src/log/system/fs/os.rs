@@ -11,7 +11,7 @@ use rustix::fs::{AtFlags, FlockOperation, OFlags, renameat, unlinkat};
 
 use super::interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 use super::ownership::Ownership;
-use super::place::Place;
+use super::place::FilePlace;
 use super::{reclaim, write_behind};
 use crate::log::system::mmap::{MappedFile, Mapping};
 use crate::platform;
@@ -32,9 +32,9 @@ impl FileSystem for OsFileSystem {
     }
 
     fn create_dir_for(&self, log: &Path, dir: &Path, is_private: bool) -> io::Result<()> {
-        let ownership = Ownership::of(&Place::of(log)?.open(platform::base_dir_flags())?)?;
+        let ownership = Ownership::of(&FilePlace::of(log)?.open(platform::base_dir_flags())?)?;
         let ownership = if is_private { ownership.private() } else { ownership };
-        ownership.create_dir(&Place::of(dir)?)
+        ownership.create_dir(&FilePlace::of(dir)?)
     }
 
     fn is_dir(&self, path: &Path) -> io::Result<bool> {
@@ -69,7 +69,7 @@ impl FileSystem for OsFileSystem {
     }
 
     fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn StorageFile>> {
-        let place = Place::of(path)?;
+        let place = FilePlace::of(path)?;
         let file = match access {
             Access::Read => place.open(OFlags::RDONLY)?,
             Access::ReadWrite => place.open(OFlags::RDWR)?,
@@ -83,12 +83,12 @@ impl FileSystem for OsFileSystem {
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        let place = Place::of(path)?;
+        let place = FilePlace::of(path)?;
         Ok(unlinkat(&place.dir, place.name, AtFlags::empty())?)
     }
 
     fn prepare_removal(&self, path: &Path) -> Option<Box<dyn FnOnce()>> {
-        let file = File::from(Place::of(path).ok()?.open(OFlags::RDWR).ok()?);
+        let file = File::from(FilePlace::of(path).ok()?.open(OFlags::RDWR).ok()?);
         if !platform::is_local(&file) || !reclaim::is_worthwhile(&file).ok()? {
             return None;
         }
@@ -96,13 +96,13 @@ impl FileSystem for OsFileSystem {
     }
 
     fn remove_dir(&self, dir: &Path) -> io::Result<()> {
-        let place = Place::of(dir)?;
+        let place = FilePlace::of(dir)?;
         Ok(unlinkat(&place.dir, place.name, AtFlags::REMOVEDIR)?)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let from = Place::of(from)?;
-        let to = Place::of(to)?;
+        let from = FilePlace::of(from)?;
+        let to = FilePlace::of(to)?;
         Ok(renameat(&from.dir, from.name, &to.dir, to.name)?)
     }
 
@@ -125,7 +125,7 @@ impl FileSystem for OsFileSystem {
 
     fn lock_file(&self, file: &Path) -> io::Result<Option<DirLock>> {
         // NFS grants an exclusive lock only on a file that is open for writing.
-        try_lock(Place::of(file)?.open(OFlags::RDWR)?.into(), LockKind::Exclusive)
+        try_lock(FilePlace::of(file)?.open(OFlags::RDWR)?.into(), LockKind::Exclusive)
     }
 }
 

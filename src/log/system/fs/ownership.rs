@@ -13,7 +13,7 @@ use rustix::fs::{
 };
 use rustix::process::geteuid;
 
-use super::place::Place;
+use super::place::FilePlace;
 
 /// The owner and the permissions of the log in a directory.
 #[derive(Clone, Copy, Debug)]
@@ -49,7 +49,7 @@ impl Ownership {
     }
 
     /// Creates a file. It stays this user's if `chown` fails: several users may share a log through its group.
-    pub(super) fn create_file(self, place: &Place<'_>) -> io::Result<OwnedFd> {
+    pub(super) fn create_file(self, place: &FilePlace<'_>) -> io::Result<OwnedFd> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
         let file = openat(&place.dir, place.name, flags, Mode::from_raw_mode(self.file_mode))?;
         self.apply(&file, self.file_mode)?;
@@ -57,7 +57,7 @@ impl Ownership {
     }
 
     /// Creates a directory. That begins a repair or a cluster, so it fails if the owner would be locked out of the log.
-    pub(super) fn create_dir(self, place: &Place<'_>) -> io::Result<()> {
+    pub(super) fn create_dir(self, place: &FilePlace<'_>) -> io::Result<()> {
         mkdirat(&place.dir, place.name, Mode::from_raw_mode(self.dir_mode))?;
         let flags = OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let dir = openat(&place.dir, place.name, flags, Mode::empty())?;
@@ -100,7 +100,7 @@ pub(in crate::log) fn close_to_others(path: &Path) -> io::Result<()> {
     if stat(path)?.st_mode & 0o007 == 0 {
         return Ok(());
     }
-    let file = Place::of(path)?.open(OFlags::RDONLY | OFlags::NONBLOCK)?;
+    let file = FilePlace::of(path)?.open(OFlags::RDONLY | OFlags::NONBLOCK)?;
     Ok(fchmod(&file, Mode::from_raw_mode(fstat(&file)?.st_mode & 0o7770))?)
 }
 

@@ -16,13 +16,13 @@ use rustix::process::geteuid;
 use crate::platform;
 
 /// Where a file or a directory is, or will be.
-pub(super) struct Place<'a> {
+pub(super) struct FilePlace<'a> {
     pub(super) dir: OwnedFd,
     pub(super) name: &'a OsStr,
 }
 
-impl Place<'_> {
-    pub(super) fn of(path: &Path) -> io::Result<Place<'_>> {
+impl FilePlace<'_> {
+    pub(super) fn of(path: &Path) -> io::Result<FilePlace<'_>> {
         let (dir, name) = match (path.parent(), path.file_name()) {
             (Some(dir), Some(name)) if dir.as_os_str().is_empty() => (Path::new("."), name),
             (Some(dir), Some(name)) => (dir, name),
@@ -30,7 +30,7 @@ impl Place<'_> {
         };
         // `components` removes a slash at the end, which would make the system follow a link.
         let dir = open_at(CWD, dir.components().as_path(), platform::base_dir_flags())?;
-        Ok(Place { dir, name })
+        Ok(FilePlace { dir, name })
     }
 
     /// Opens what exists there.

@@ -9,7 +9,7 @@ use crate::log::index::ENTRY_BYTES;
 use crate::log::reading::own_times::{checked, mark_before, read_index};
 use crate::log::reading::time_index::{MIN_TIME_INDEXED_BYTES, TimeEntry, TimeIndex};
 use crate::log::segment::Segment;
-use crate::log::segment::bounds::{Bounds, OpenBounds, WriterProgress};
+use crate::log::segment::bounds::{LogBounds, OpenBounds, WriterProgress};
 use crate::log::segment::pack::Pack;
 use crate::log::system::fs::StorageFile;
 use crate::log::types::{CommitPolicy, DEFAULT_GAP_OFFSETS, LogError, Offset, Stopwatch};
@@ -239,7 +239,7 @@ impl Writer {
 /// The writer saves its progress again after this many offsets, so that a gap covers a lost segment of any size.
 const OFFSETS_BETWEEN_SAVES: u64 = DEFAULT_GAP_OFFSETS / 10;
 
-/// Keeps the file with the [`Bounds`] of an open standalone log current. Without that, another process, or this one
+/// Keeps the file with the [`LogBounds`] of an open standalone log current. Without that, another process, or this one
 /// after a crash, would take a deleted oldest segment for the work of retention, and wouldn't miss a deleted newest
 /// one.
 ///
@@ -295,7 +295,7 @@ impl Writer {
     pub(in crate::log) fn withdraw_bounds(&mut self) -> Result<(), LogError> {
         let Some(bounds) = &mut self.bounds else { return Ok(()) };
         bounds.saved = None;
-        Bounds::remove(&self.dir)
+        LogBounds::remove(&self.dir)
     }
 
     fn save_progress(&mut self) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
@@ -307,7 +307,7 @@ impl Writer {
         }
 
         let progress = Some(WriterProgress { newest_base: self.active.base, given_to: self.next });
-        let new = Bounds { progress, ..Bounds::without_end(bounds.first) };
+        let new = LogBounds { progress, ..LogBounds::without_end(bounds.first) };
         let file = new.save(&self.dir)?;
         bounds.saved = Some(new);
         Ok(Some(file))
@@ -320,7 +320,7 @@ impl Writer {
         };
         let end = self.view.append_offset();
         if end > Offset(0)
-            && let Err(error) = Bounds::new(bounds.first, end).save(&self.dir)
+            && let Err(error) = LogBounds::new(bounds.first, end).save(&self.dir)
         {
             tracing::warn!(%error, "a loss of this log's first or last segment would go unnoticed");
         }
@@ -333,7 +333,7 @@ impl Writer {
         let Some(bounds) = self.bounds.as_mut().filter(|it| it.dir_id == dir_id) else { return };
         let Ok(listing) = self.dir.list() else { return };
         bounds.saves_end |= listing.segments.is_empty();
-        let is_own = || Bounds::load(&self.dir).is_ok_and(|found| found == bounds.saved);
+        let is_own = || LogBounds::load(&self.dir).is_ok_and(|found| found == bounds.saved);
         if listing.segments.is_empty() || is_own() {
             self.save_end();
         }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use crate::log::index::{Entry, EntryBytes};
+use crate::log::index::{EntryBytes, IndexEntry};
 use crate::log::types::{Offset, Position, RelativeOffset};
 
 /// The most bytes of the buffer that are kept between writes.
@@ -54,7 +54,7 @@ impl WriteBuffer {
     ) {
         let relative = RelativeOffset(offset.since(base) as u32);
         let position = Position(position + self.n_bytes as u64);
-        self.entries.push(Entry { relative, position }.to_bytes());
+        self.entries.push(IndexEntry { relative, position }.to_bytes());
         self.n_bytes += encode(&mut self.frames[self.n_bytes..]);
     }
 
@@ -67,8 +67,9 @@ impl WriteBuffer {
         frame: &[Cow<'_, [u8]>],
     ) {
         let position = Position(position + self.n_bytes as u64);
-        let entry =
-            |relative| Entry { relative: RelativeOffset(relative as u32), position }.to_bytes();
+        let entry = |relative| {
+            IndexEntry { relative: RelativeOffset(relative as u32), position }.to_bytes()
+        };
         self.entries.extend((offsets.start.since(base)..offsets.end.since(base)).map(entry));
         self.reserve(frame.iter().map(|part| part.len() as u64).sum());
         for part in frame {

@@ -9,7 +9,7 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-use super::types::{Decimal, Field, FullName, Name, Objects, PRIMITIVES, Type, TypeId};
+use super::types::{Decimal, FullName, Name, Objects, PRIMITIVES, SchemaField, Type, TypeId};
 use crate::decoding::{check_name, without_comments};
 use crate::registry::schemas::value::{Object, Value};
 use crate::registry::schemas::verdict::SchemaError;
@@ -196,12 +196,12 @@ impl Parser {
         Ok(Type::Record { name, fields, by_name })
     }
 
-    fn field(&mut self, record: &FullName, form: &mut Object) -> Result<Field> {
+    fn field(&mut self, record: &FullName, form: &mut Object) -> Result<SchemaField> {
         let name = Arc::clone(string(form, "name")?);
         self.field = Some((record.clone(), Arc::clone(&name)));
         check_identifier(&name)?;
         let aliases = aliases(form)?.map(Arc::from).collect();
-        Ok(Field {
+        Ok(SchemaField {
             name,
             aliases,
             type_id: self.attribute(form, "type", &record.namespace)?,

@@ -6,7 +6,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::fmt::{self, Display};
 
-use super::types::{Decimal, Field, FieldsByName, FullName, Type, TypeId};
+use super::types::{Decimal, FieldsByName, FullName, SchemaField, Type, TypeId};
 use crate::registry::schemas::value::Value;
 use crate::registry::schemas::verdict::{Incompatibility, PAIR_STEPS, Steps};
 
@@ -14,12 +14,12 @@ type Result<T> = std::result::Result<T, Incompatibility>;
 
 /// A type or a field of the reader. Both are absent at the top of a schema.
 #[derive(Clone, Copy, Default)]
-struct Place<'a> {
+struct ReaderPlace<'a> {
     owner: Option<&'a FullName>,
     field: Option<&'a str>,
 }
 
-impl Display for Place<'_> {
+impl Display for ReaderPlace<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.owner.map_or(Ok(()), |owner| write!(f, "{owner}"))?;
         self.field.map_or(Ok(()), |field| write!(f, ".{field}"))
@@ -30,7 +30,7 @@ struct Resolution<'a> {
     readers: &'a [Type],
     writers: &'a [Type],
     steps: &'a mut Steps,
-    place: Place<'a>,
+    place: ReaderPlace<'a>,
     seen: HashSet<(TypeId, TypeId)>,
     waiting: VecDeque<(TypeId, TypeId)>,
 }
@@ -46,7 +46,7 @@ pub(super) fn check(
         readers,
         writers,
         steps,
-        place: Place::default(),
+        place: ReaderPlace::default(),
         seen: HashSet::new(),
         waiting: VecDeque::new(),
     };
@@ -143,7 +143,7 @@ impl<'a> Resolution<'a> {
     }
 
     fn compare_definitions(&mut self, reader: &'a Type, writer: &'a Type) -> Result<()> {
-        self.place = Place { owner: reader.full_name(), field: None };
+        self.place = ReaderPlace { owner: reader.full_name(), field: None };
         match (reader, writer) {
             (Type::Fixed { size, .. }, Type::Fixed { size: written, .. }) if size != written => {
                 self.conflict(format!("the reader has the size {size}, and the writer {written}"))
@@ -176,7 +176,7 @@ impl<'a> Resolution<'a> {
     /// `taken` has the writer's fields that earlier fields of the reader have matched.
     fn compare_field(
         &mut self,
-        field: &'a Field,
+        field: &'a SchemaField,
         written: &FieldsByName,
         taken: &mut HashSet<&'a str>,
     ) -> Result<()> {

@@ -35,7 +35,7 @@ pub(super) enum Type {
     },
     Record {
         name: Name,
-        fields: Vec<Field>,
+        fields: Vec<SchemaField>,
         by_name: FieldsByName,
     },
 }
@@ -60,7 +60,7 @@ pub(super) struct Name {
 }
 
 #[derive(Debug)]
-pub(super) struct Field {
+pub(super) struct SchemaField {
     pub(super) name: Arc<str>,
     pub(super) aliases: Vec<Arc<str>>,
     pub(super) type_id: TypeId,

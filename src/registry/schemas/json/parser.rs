@@ -24,7 +24,7 @@ const MAX_TAG_NODES: usize = 4;
 
 /// A document, or a subschema with a URI of its own. The fragment of a `$ref` starts from there.
 #[derive(Clone)]
-struct Resource {
+struct SchemaResource {
     uri: Arc<str>,
     schema: Value,
     draft: Option<Draft>,
@@ -35,7 +35,7 @@ pub(super) struct Parser {
     nodes: Nodes,
     /// The node of each object, by its address. `resources` keeps the objects alive.
     by_address: HashMap<*const Object, NodeId>,
-    resources: Vec<Resource>,
+    resources: Vec<SchemaResource>,
     by_uri: HashMap<Arc<str>, usize>,
     /// The node of each anchor in a resource.
     anchors: HashMap<(usize, String), NodeId>,
@@ -90,7 +90,7 @@ impl Parser {
         }
         let uri = Arc::<str>::from(uri);
         self.by_uri.insert(Arc::clone(&uri), self.resources.len());
-        self.resources.push(Resource { uri, schema: schema.clone(), draft });
+        self.resources.push(SchemaResource { uri, schema: schema.clone(), draft });
         Ok(self.resources.len() - 1)
     }
 
@@ -140,7 +140,7 @@ impl Parser {
     /// Notes the URI and the anchors of a node. Returns the resource that it belongs to.
     fn identify(&mut self, id: NodeId, schema: &Value, mut resource: usize) -> Result<usize> {
         let text = |key| child(schema, key).and_then(Value::as_str);
-        let Resource { uri: base, draft, .. } = self.resources[resource].clone();
+        let SchemaResource { uri: base, draft, .. } = self.resources[resource].clone();
         let (uri, fragment) =
             split(text(if draft == Some(4) { "id" } else { "$id" }).unwrap_or(""));
         if !uri.is_empty() {

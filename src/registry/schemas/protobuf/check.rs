@@ -10,7 +10,7 @@ use std::fmt::{self, Display};
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
 use super::names::{descriptor_type, type_name};
-use crate::decoding::protobuf::{Field, Kind, MessageId, ProtoSchema};
+use crate::decoding::protobuf::{Kind, MessageId, ProtoField, ProtoSchema};
 use crate::registry::schemas::verdict::{Incompatibility, Steps};
 
 type Result<T = ()> = std::result::Result<T, Incompatibility>;
@@ -68,7 +68,7 @@ struct Check<'a> {
 }
 
 /// A field with its type.
-type Typed<'a> = (&'a Field, Kind<'a>);
+type Typed<'a> = (&'a ProtoField, Kind<'a>);
 
 impl Check<'_> {
     fn add(&mut self, reading: MessageId, written: MessageId) {
@@ -90,7 +90,11 @@ impl Check<'_> {
             if let Some(reading) = self.find_in_reader(message)?
                 && let Some(ours) = find_field(self.reader, reading, field.number)
             {
-                self.field(Place { message, field }, ours, (field, self.writer.kind(file, field)))?;
+                self.field(
+                    FieldInMessage { message, field },
+                    ours,
+                    (field, self.writer.kind(file, field)),
+                )?;
             }
         }
         Ok(())
@@ -105,12 +109,12 @@ impl Check<'_> {
         for field in our_fields.iter().filter(|field| field.is_required) {
             if !find_field(self.writer, written, field.number).is_some_and(|it| it.0.is_required) {
                 let reason = "the reader requires this field, and the writer doesn't";
-                return Err(Incompatibility::conflict(Place { message, field }, reason));
+                return Err(Incompatibility::conflict(FieldInMessage { message, field }, reason));
             }
         }
         let mut oneofs = Oneofs::default();
         for field in their_fields {
-            let place = Place { message, field };
+            let place = FieldInMessage { message, field };
             let ours = find_field(self.reader, reading, field.number);
             if let Some(ours) = ours {
                 self.field(place, ours, (field, self.writer.kind(written.file, field)))?;
@@ -123,7 +127,7 @@ impl Check<'_> {
         Ok(())
     }
 
-    fn field(&mut self, place: Place<'_>, ours: Typed<'_>, theirs: Typed<'_>) -> Result {
+    fn field(&mut self, place: FieldInMessage<'_>, ours: Typed<'_>, theirs: Typed<'_>) -> Result {
         let our_name = type_name(self.reader, ours.1);
         let their_name = type_name(self.writer, theirs.1);
         self.steps.take_text(their_name.len(), place)?;
@@ -156,24 +160,24 @@ impl Check<'_> {
 #[derive(Default)]
 struct Oneofs<'a> {
     /// For each `oneof` of the writer, its latest field so far, and the reader's field of that number.
-    of_writer: HashMap<i32, (&'a Field, Option<&'a Field>)>,
+    of_writer: HashMap<i32, (&'a ProtoField, Option<&'a ProtoField>)>,
     /// For each `oneof` of the reader, the latest field of the writer that it has.
-    of_reader: HashMap<i32, &'a Field>,
+    of_reader: HashMap<i32, &'a ProtoField>,
 }
 
 impl<'a> Oneofs<'a> {
     /// `place` has the writer's field.
-    fn check(&mut self, place: Place<'a>, ours: Option<&'a Field>) -> Result {
+    fn check(&mut self, place: FieldInMessage<'a>, ours: Option<&'a ProtoField>) -> Result {
         let theirs = place.field;
         if let Some(oneof) = theirs.oneof
             && let Some((other, our_other)) = self.of_writer.insert(oneof, (theirs, ours))
             && (ours.is_some() || our_other.is_some())
             && !ours.zip(our_other).is_some_and(|(one, other)| share_oneof(one, other))
         {
-            let lacking = |field, kept: &Field| {
+            let lacking = |field, kept: &ProtoField| {
                 let reason =
                     format!("the reader lacks this field of the `oneof` of `{}`", kept.name);
-                Incompatibility::conflict(Place { field, ..place }, reason)
+                Incompatibility::conflict(FieldInMessage { field, ..place }, reason)
             };
             let split = format!("only the writer has it in a `oneof` with `{}`", other.name);
             return Err(match (ours, our_other) {
@@ -193,7 +197,7 @@ impl<'a> Oneofs<'a> {
     }
 }
 
-fn share_oneof(one: &Field, other: &Field) -> bool {
+fn share_oneof(one: &ProtoField, other: &ProtoField) -> bool {
     one.oneof.is_some() && one.oneof == other.oneof
 }
 
@@ -224,12 +228,12 @@ fn described(schema: &ProtoSchema, (field, kind): Typed<'_>) -> String {
 }
 
 #[derive(Clone, Copy)]
-struct Place<'a> {
+struct FieldInMessage<'a> {
     message: &'a str,
-    field: &'a Field,
+    field: &'a ProtoField,
 }
 
-impl Display for Place<'_> {
+impl Display for FieldInMessage<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{} = {}", self.message, self.field.name, self.field.number)
     }

@@ -22,30 +22,34 @@ pub(super) fn of_text(text: &str) -> Vec<u8> {
 
 /// The descriptor without what depends on how `protoc` was run.
 pub(super) fn of_descriptor(descriptor: &[u8]) -> Vec<u8> {
-    [b"descriptor ", &*rewritten(Part::File, descriptor)].concat()
+    [b"descriptor ", &*rewritten(DescriptorPart::File, descriptor)].concat()
 }
 
 /// The messages of `descriptor.proto` that are rewritten.
 #[derive(Clone, Copy)]
-enum Part {
+enum DescriptorPart {
     File,
     Message,
     Field,
 }
 
 /// Parsing has limited the depth of the messages.
-fn rewritten(part: Part, bytes: &[u8]) -> Vec<u8> {
+fn rewritten(part: DescriptorPart, bytes: &[u8]) -> Vec<u8> {
     let name = split(bytes).filter(|field| field.number == 1).last().unwrap_or_default().content;
     let derived = json_name(&String::from_utf8_lossy(name));
     let mut form = Vec::new();
     for field in split(bytes) {
         let inner = match (part, field.number) {
             // These are `name`, `source_code_info` and `json_name`.
-            (Part::File, 1 | 9) => continue,
-            (Part::Field, 10) if field.content == derived.as_bytes() => continue,
+            (DescriptorPart::File, 1 | 9) => continue,
+            (DescriptorPart::Field, 10) if field.content == derived.as_bytes() => continue,
             // These are `message_type` and `nested_type`, and then `extension` and `field`.
-            (Part::File, 4) | (Part::Message, 3) => rewritten(Part::Message, field.content),
-            (Part::File, 7) | (Part::Message, 6 | 2) => rewritten(Part::Field, field.content),
+            (DescriptorPart::File, 4) | (DescriptorPart::Message, 3) => {
+                rewritten(DescriptorPart::Message, field.content)
+            }
+            (DescriptorPart::File, 7) | (DescriptorPart::Message, 6 | 2) => {
+                rewritten(DescriptorPart::Field, field.content)
+            }
             _ => {
                 form.extend_from_slice(field.encoded);
                 continue;

@@ -6,7 +6,7 @@
 use std::collections::HashSet;
 
 use super::names::entry_name;
-use crate::decoding::protobuf::{Field, Kind, Message, MessageId, ProtoSchema};
+use crate::decoding::protobuf::{Kind, Message, MessageId, ProtoField, ProtoSchema};
 
 /// The entries in all files of a schema.
 pub(super) fn entries(schema: &ProtoSchema) -> HashSet<MessageId> {
@@ -29,8 +29,8 @@ pub(super) fn entries(schema: &ProtoSchema) -> HashSet<MessageId> {
 }
 
 /// Whether `entry` is what a compiler would declare if the field of `outer` were a map.
-fn is_entry_of(entry: &Message, outer: &Message, field: &Field) -> bool {
-    let is_plain = |it: &Field| !it.is_required && it.oneof.is_none();
+fn is_entry_of(entry: &Message, outer: &Message, field: &ProtoField) -> bool {
+    let is_plain = |it: &ProtoField| !it.is_required && it.oneof.is_none();
     entry.can_be_map_entry()
         && entry.fields.iter().map(|it| &it.name).eq(["key", "value"])
         && entry.fields.iter().all(is_plain)

@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use super::names::{descriptor_type, keyword, type_name};
-use crate::decoding::protobuf::{Field, MessageId, ProtoSchema};
+use crate::decoding::protobuf::{MessageId, ProtoField, ProtoSchema};
 
 /// The outline of the schema's own file. Names are quoted, since those of a descriptor can be any text.
 pub(super) fn outline(schema: &ProtoSchema) -> String {
@@ -45,7 +45,7 @@ pub(super) fn outline_with(schema: &ProtoSchema, is_entry: impl Fn(MessageId) ->
     lines.join("\n")
 }
 
-fn field_outline(schema: &ProtoSchema, field: &Field) -> String {
+fn field_outline(schema: &ProtoSchema, field: &ProtoField) -> String {
     let kind = schema.kind(0, field);
     let label = [field.is_repeated, field.is_required, field.is_optional];
     let keyword = keyword(descriptor_type(kind, field.is_group()));

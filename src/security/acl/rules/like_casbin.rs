@@ -7,7 +7,7 @@ use futures_util::FutureExt;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::{ANY_LOG, Rules, Source};
+use super::{ANY_LOG, Rules, VerdictSource};
 use crate::security::acl::action::Action;
 use crate::security::acl::model::{DEFAULT_MODEL, Model};
 use crate::security::acl::policy::Policy;
@@ -135,7 +135,7 @@ proptest! {
         let file = Vec::from_iter(lines.iter().map(|line| line.join(", "))).join("\n");
         let parsed = Policy::parse(&file, Path::new("p.csv"), &model).expect("a policy");
         let rules = Rules::new(model, None, parsed).expect("rules");
-        prop_assert_eq!(matches!(rules.source, Source::Index(_)), has_index);
+        prop_assert_eq!(matches!(rules.source, VerdictSource::Index(_)), has_index);
 
         // Each rule is asked about, too: as it is, and for another log.
         let matching = policy.iter().flat_map(|&(rule, _)| [rule, (rule.0, "other", rule.2)]);

@@ -8,7 +8,7 @@ use prost::Message;
 use super::*;
 use crate::server::addresses::GrpcEndpoint;
 use crate::server::grpc::access::METHODS;
-use crate::server::grpc::call::{Calls, Client};
+use crate::server::grpc::call::{Calls, GrpcClientInfo};
 use crate::server::grpc::long_calls::LongCalls;
 use crate::server::grpc::services::calls;
 use crate::server::limits::testing::{LOG, LargeLogs, N_CURSORS, PATIENCE, Size};
@@ -40,7 +40,7 @@ impl Server {
         let body = [&[0][..], &(message.len() as u32).to_be_bytes(), message].concat();
         let request = hyper::Request::post(path).header("content-type", "application/grpc");
         let request = request.body(Body::from(body)).expect("a request");
-        let client = Client {
+        let client = GrpcClientInfo {
             address: None,
             certificate: None,
             long_calls: LongCalls::new(1),

@@ -9,8 +9,8 @@ use hyper::{Request, StatusCode};
 use super::*;
 use crate::server::addresses::Addresses;
 use crate::server::http::accept::{BYTES, EVENTS, JSON, NDJSON};
-use crate::server::http::router::{Client, Router};
-use crate::server::http::routes::{Parts, router};
+use crate::server::http::router::{HttpClientInfo, Router};
+use crate::server::http::routes::{RouteParts, router};
 use crate::server::limits::testing::{LOG, LargeLogs, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 
@@ -31,7 +31,7 @@ impl Server {
         let mut logs = LargeLogs::new().await;
         logs.config.write_stall_timeout = Duration::ZERO;
         let (trigger, shutdown) = shutdown();
-        let parts = Parts {
+        let parts = RouteParts {
             logs: Arc::clone(&logs.registry),
             config: &logs.config,
             address: None,
@@ -49,7 +49,7 @@ impl Server {
         let path = path.replace("{group}", "g");
         let body = Body::from(if path == "/" { r#"{"offset":0}"# } else { "" });
         let request = Request::builder().method(method).uri(path).header("accept", accept);
-        let client = Client::default();
+        let client = HttpClientInfo::default();
         let response = self.router.respond(request.body(body).expect("a request"), &client).await;
         let status = response.status();
         let mut rest = response.into_body();
@@ -133,7 +133,7 @@ async fn without_memory_a_change_with_a_large_response_is_not_busy() {
     let path = format!("/v1/topics/{}", "t".repeat(200));
     let request = Request::put(&path).header("content-type", JSON);
     let request = request.body(Body::from(r#"{"partitions":250}"#)).expect("a request");
-    let response = server.router.respond(request, &Client::default()).await;
+    let response = server.router.respond(request, &HttpClientInfo::default()).await;
     let body = response.into_body().collect().await.expect("a body").to_bytes();
     let problem: serde_json::Value = serde_json::from_slice(&body).expect("JSON");
     assert_eq!(problem["code"], "answer_lost");

@@ -27,7 +27,7 @@ use crate::error::StableCode;
 use crate::server::Shutdown;
 use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Found, Offset, ServiceError};
+use crate::service::{FoundRecords, Offset, ServiceError};
 
 /// After this time without a record, a comment is sent as a keepalive. It keeps proxies from closing the connection,
 /// and lets the server detect a client that is gone.
@@ -226,7 +226,7 @@ async fn next_of_log(
 }
 
 fn events(
-    Found { chunk, decoded, undecoded }: &Found,
+    FoundRecords { chunk, decoded, undecoded }: &FoundRecords,
     has_tags: bool,
 ) -> Result<Vec<u8>, ServiceError> {
     let mut events = Vec::with_capacity(text_bytes(chunk) + 32 * chunk.records.len());

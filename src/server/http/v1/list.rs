@@ -21,7 +21,7 @@ use super::range_reader::{RangeReader, ReadLimits, SearchClient};
 use super::{events, page};
 use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Found, LogHandle, ServiceError};
+use crate::service::{FoundRecords, LogHandle, ServiceError};
 
 /// Read records
 ///
@@ -233,7 +233,10 @@ async fn next_lines(
     }
 }
 
-fn lines(Found { chunk, decoded, .. }: &Found, has_tags: bool) -> Result<Vec<u8>, ServiceError> {
+fn lines(
+    FoundRecords { chunk, decoded, .. }: &FoundRecords,
+    has_tags: bool,
+) -> Result<Vec<u8>, ServiceError> {
     let mut lines = Vec::with_capacity(text_bytes(chunk));
     for item in in_order(chunk) {
         match item {

@@ -10,7 +10,7 @@ use super::super::problem::Problem;
 use super::chunk::{text_bytes, write_missing, write_record};
 use super::list_response::{Listed, response};
 use super::range_reader::{RangeReader, ReadLimits};
-use crate::service::{Found, LogHandle, Missing, Offset, ServiceError};
+use crate::service::{FoundRecords, LogHandle, Missing, Offset, ServiceError};
 
 const START: &[u8] = b"{\"records\":[";
 
@@ -86,7 +86,7 @@ async fn read(
 
 /// Adds records to a page. If one doesn't fit, stops and returns its offset.
 fn write_records(
-    Found { chunk, decoded, .. }: &Found,
+    FoundRecords { chunk, decoded, .. }: &FoundRecords,
     has_tags: bool,
     max_bytes: usize,
     page: &mut Vec<u8>,

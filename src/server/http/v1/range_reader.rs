@@ -11,8 +11,8 @@ use crate::records::filter::RecordFilter;
 use crate::server::connection::peer::Peer;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{
-    Chunk, Decoder, Found, LogHandle, Offset, ScanLimits, ServiceError, end_at_time, end_of_search,
-    search_decoded,
+    Chunk, Decoder, FoundRecords, LogHandle, Offset, ScanLimits, ServiceError, end_at_time,
+    end_of_search, search_decoded,
 };
 use crate::text::time::now_us;
 
@@ -129,7 +129,7 @@ impl RangeReader {
     }
 
     /// Takes back the records of the last chunk from `next` on, for a response that ends there.
-    pub(super) fn end_at(&mut self, next: Offset, last: &Found) {
+    pub(super) fn end_at(&mut self, next: Offset, last: &FoundRecords) {
         self.n_undecoded -= last.undecoded.len() - last.n_undecoded_before(next);
     }
 
@@ -158,7 +158,7 @@ impl RangeReader {
 
     /// Reads the next chunk. `None` if all that was asked for has been read. The chunk is empty at the current end of
     /// the log, and after a step of a search without a match. `room` is what the budget has for its text.
-    pub(super) async fn next(&mut self, room: usize) -> Result<Option<Found>, ServiceError> {
+    pub(super) async fn next(&mut self, room: usize) -> Result<Option<FoundRecords>, ServiceError> {
         let is_at_start = self.left.seek_start(&self.log).await?;
         if self.time_left() == Some(Duration::ZERO)
             && let Some(time_us) = self.left.end_time_us.take()
@@ -173,7 +173,7 @@ impl RangeReader {
         }
         if !is_at_start {
             let chunk = Chunk { next: self.left.from, ..Chunk::default() };
-            return Ok(Some(Found { chunk, ..Found::default() }));
+            return Ok(Some(FoundRecords { chunk, ..FoundRecords::default() }));
         }
 
         let scan_limits = ScanLimits {
@@ -203,7 +203,7 @@ impl RangeReader {
     pub(super) async fn next_text(
         &mut self,
         budget: &ResponseBudget,
-        write: fn(&Found, bool) -> Result<Vec<u8>, ServiceError>,
+        write: fn(&FoundRecords, bool) -> Result<Vec<u8>, ServiceError>,
     ) -> Result<Option<Bytes>, ServiceError> {
         // If there is no memory, the chunk is dropped and read again.
         let read = || async {

@@ -4,17 +4,17 @@ use super::{
     about, append, bucket, cursors, groups, list, logs, servers, single, time, topic_append,
     topic_list, topics, truncate,
 };
-use crate::server::admission::{Access, Action, Need};
+use crate::server::admission::{Action, Need, RequiredAccess};
 use crate::server::http::resource::Resource;
 
-const APPEND: Access = Access::Needs(Need::Append);
-const READ: Access = Access::Needs(Need::Read);
-const SEE: Access = Access::Needs(Need::SeeOffsets);
-const CREATE: Access = Access::Needs(Need::CreateTopic);
-const CHANGE: Access = Access::Needs(Need::ChangeTopic);
-const DELETE: Access = Access::Needs(Need::DeleteTopic);
-const TRUNCATE: Access = Access::Needs(Need::Truncate);
-const CURSORS: Access = Access::Needs(Need::InFile(Action::Consume));
+const APPEND: RequiredAccess = RequiredAccess::Needs(Need::Append);
+const READ: RequiredAccess = RequiredAccess::Needs(Need::Read);
+const SEE: RequiredAccess = RequiredAccess::Needs(Need::SeeOffsets);
+const CREATE: RequiredAccess = RequiredAccess::Needs(Need::CreateTopic);
+const CHANGE: RequiredAccess = RequiredAccess::Needs(Need::ChangeTopic);
+const DELETE: RequiredAccess = RequiredAccess::Needs(Need::DeleteTopic);
+const TRUNCATE: RequiredAccess = RequiredAccess::Needs(Need::Truncate);
+const CURSORS: RequiredAccess = RequiredAccess::Needs(Need::InFile(Action::Consume));
 
 /// The routes of this version. The default log and named ones have the same handlers.
 pub(in crate::server::http) fn resources() -> Vec<Resource> {
@@ -35,11 +35,23 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         single(Resource::at("/v1/records/{offset}")),
         about(Resource::at("/v1/log")),
         truncate(Resource::at("/v1/log/truncate")),
-        Resource::at("/v1/servers").with(servers::__path_servers, servers::servers, Access::Known),
-        Resource::at("/v1/time").with(time::__path_parse_time, time::parse_time, Access::Known),
+        Resource::at("/v1/servers").with(
+            servers::__path_servers,
+            servers::servers,
+            RequiredAccess::Known,
+        ),
+        Resource::at("/v1/time").with(
+            time::__path_parse_time,
+            time::parse_time,
+            RequiredAccess::Known,
+        ),
         bucket_status,
         bucket_flush,
-        Resource::at("/v1/logs").with(logs::__path_list_logs, logs::list_logs, Access::Known),
+        Resource::at("/v1/logs").with(
+            logs::__path_list_logs,
+            logs::list_logs,
+            RequiredAccess::Known,
+        ),
         about(Resource::at("/v1/logs/{log}"))
             .with(logs::__path_create_log, logs::create_log, CREATE)
             .with(logs::__path_configure_log, logs::configure_log, CHANGE)
@@ -70,15 +82,15 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         Resource::at("/v1/groups").with(
             groups::__path_list_groups,
             groups::list_groups,
-            Access::Known,
+            RequiredAccess::Known,
         ),
         Resource::at("/v1/groups/{group}")
-            .with(groups::__path_get_group, groups::get_group, Access::PerLog)
-            .with(groups::__path_delete_group, groups::delete_group, Access::PerLog),
+            .with(groups::__path_get_group, groups::get_group, RequiredAccess::PerLog)
+            .with(groups::__path_delete_group, groups::delete_group, RequiredAccess::PerLog),
         Resource::at("/v1/groups/{group}/reset").with(
             groups::__path_reset_group,
             groups::reset_group,
-            Access::PerLog,
+            RequiredAccess::PerLog,
         ),
     ]
 }
@@ -88,10 +100,10 @@ fn of_topics() -> [Resource; 3] {
         Resource::at("/v1/topics").with(
             topics::__path_list_topics,
             topics::list_topics,
-            Access::Known,
+            RequiredAccess::Known,
         ),
         Resource::at("/v1/topics/{topic}")
-            .with(topics::__path_get_topic, topics::get_topic, Access::PerLog)
+            .with(topics::__path_get_topic, topics::get_topic, RequiredAccess::PerLog)
             .with(topics::__path_create_topic, topics::create_topic, CREATE)
             .with(topics::__path_configure_topic, topics::configure_topic, CHANGE)
             .with(topics::__path_delete_topic, topics::delete_topic, DELETE),
@@ -104,7 +116,7 @@ fn of_topics() -> [Resource; 3] {
 }
 
 fn of_bucket() -> [Resource; 2] {
-    let metrics = Access::Needs(Need::InFile(Action::Metrics));
+    let metrics = RequiredAccess::Needs(Need::InFile(Action::Metrics));
     [
         Resource::at("/v1/bucket").with(
             bucket::__path_bucket_status,
@@ -114,7 +126,7 @@ fn of_bucket() -> [Resource; 2] {
         Resource::at("/v1/bucket/flush").with(
             bucket::__path_flush_bucket,
             bucket::flush_bucket,
-            Access::PerLog,
+            RequiredAccess::PerLog,
         ),
     ]
 }

@@ -159,7 +159,7 @@ fn parse(request: &Request, context: &Context) -> Result<(Options, BodyFormat), 
 }
 
 /// The records for one partition.
-struct Part {
+struct PartitionRecords {
     entry: LogEntry,
     log: LogHandle,
     max_record_bytes: u64,
@@ -170,7 +170,7 @@ struct Part {
 
 /// The records of a request by partition, and what the check of the partitioner has to say.
 struct Placed {
-    parts: BTreeMap<u32, Part>,
+    parts: BTreeMap<u32, PartitionRecords>,
     warning: Option<String>,
 }
 
@@ -211,7 +211,9 @@ async fn split(
             router.partition_of(&record).map_err(|error| invalid(LogError::from(error).into()))?;
         let part = match parts.entry(partition) {
             Entry::Occupied(part) => part.into_mut(),
-            Entry::Vacant(place) => place.insert(Part::new(app, logs[partition as usize]).await?),
+            Entry::Vacant(place) => {
+                place.insert(PartitionRecords::new(app, logs[partition as usize]).await?)
+            }
         };
 
         let checked = if part.entry.settings.compact && record.record.key.is_none() {
@@ -233,11 +235,11 @@ async fn split(
     Ok(Placed { parts, warning })
 }
 
-impl Part {
-    async fn new(app: &App, entry: &LogEntry) -> Result<Part, ServiceError> {
+impl PartitionRecords {
+    async fn new(app: &App, entry: &LogEntry) -> Result<PartitionRecords, ServiceError> {
         let log = app.logs.get(&entry.name, Some(entry.id)).await?;
         let max_record_bytes = log.info().max_record_bytes;
-        Ok(Part {
+        Ok(PartitionRecords {
             entry: entry.clone(),
             log,
             max_record_bytes,
@@ -291,7 +293,7 @@ async fn submit(
     // Invalid parts come first: each rejects the whole request, unless an earlier attempt has stored it.
     let mut parts = Vec::from_iter(placed.parts);
     parts.sort_by_key(|(_, part)| part.rejection.as_ref().map_or(u64::MAX, |(number, _)| *number));
-    for (partition, Part { entry, log, records, rejection, .. }) in parts {
+    for (partition, PartitionRecords { entry, log, records, rejection, .. }) in parts {
         let is_invalid = rejection.is_some();
         let checked = rejection.map_or(Ok(()), |(_, problem)| Err(problem));
         let append =

@@ -19,8 +19,8 @@ use super::chunk::add_decoded;
 use super::page::MAX_SEARCH_TIME;
 use crate::records::filter::RecordFilter;
 use crate::service::{
-    DecodedFields, Decoder, Found, LogHandle, Missing, Offset, Record, ScanLimits, ServiceError,
-    search_decoded,
+    DecodedFields, Decoder, FoundRecords, LogHandle, Missing, Offset, Record, ScanLimits,
+    ServiceError, search_decoded,
 };
 use crate::text::json_record;
 
@@ -37,7 +37,7 @@ const SCAN_GROWTH: usize = 8;
 
 /// One log of a topic, and the offsets that are still to be read in it.
 #[derive(Clone, Debug)]
-pub(super) struct Partition {
+pub(super) struct RemainingRange {
     pub(super) number: u32,
     pub(super) log: LogHandle,
     pub(super) unread: Range<Offset>,
@@ -51,7 +51,7 @@ pub(super) struct Partition {
 /// The position of a reader in a topic, and what it may still get.
 #[derive(Clone, Debug)]
 pub(super) struct TopicReader {
-    pub(super) partitions: Vec<Partition>,
+    pub(super) partitions: Vec<RemainingRange>,
     pub(super) filter: Option<Arc<RecordFilter>>,
     /// Whether the client has named a filter, and so expects a response that may end early, and says where.
     pub(super) is_search: bool,
@@ -90,7 +90,7 @@ struct Buffer {
 impl Buffer {
     /// A buffer that one scan probably fills for the whole page. Each scan reads and verifies a whole stored batch or
     /// block, however few of its records it takes.
-    fn for_next_page(partition: &mut Partition) -> Buffer {
+    fn for_next_page(partition: &mut RemainingRange) -> Buffer {
         let n_taken = std::mem::take(&mut partition.n_taken);
         // One more record has to be read to know the time of the partition's next one.
         Buffer { n_wanted: n_taken + n_taken.div_ceil(4) + 1, ..Buffer::default() }
@@ -192,7 +192,7 @@ impl Merge {
             n_undecoded,
             ..
         } = &mut self.reader;
-        let Partition { log, unread, next_time_us, .. } = &mut partitions[index];
+        let RemainingRange { log, unread, next_time_us, .. } = &mut partitions[index];
         *next_time_us = None;
         let buffer = &mut self.buffers[index];
 
@@ -208,7 +208,7 @@ impl Merge {
                 search_decoded(log, unread.start, limits, filter.as_ref(), decoder.as_ref())
                     .await?;
             let n_bytes = found.memory_bytes() + size_of_val(&*found.undecoded);
-            let Found { chunk, decoded, undecoded } = found;
+            let FoundRecords { chunk, decoded, undecoded } = found;
             if chunk.next <= unread.start {
                 let message = format!("a scan at offset {} doesn't move on", unread.start);
                 return Err(ServiceError::internal(message));

@@ -5,7 +5,7 @@ use std::fmt::Write;
 
 use super::super::context::Context;
 use super::offset_lookup;
-use super::topic_merge::Partition;
+use super::topic_merge::RemainingRange;
 use crate::log::{CatalogError, GapList, LogError, LogId};
 use crate::records::time_span::TimeSpan;
 use crate::service::{LogInfo, Offset, ScanLimits, ServiceError};
@@ -35,9 +35,9 @@ impl ResumePoint {
     }
 
     /// The text for the position of a reader.
-    pub(super) fn text(partitions: &[Partition]) -> String {
+    pub(super) fn text(partitions: &[RemainingRange]) -> String {
         let mut text = partitions.first().map(|first| first.log.id.to_string()).unwrap_or_default();
-        for Partition { number, unread, .. } in partitions {
+        for RemainingRange { number, unread, .. } in partitions {
             // Writing to a string never fails.
             let _ = write!(text, ".{number}-{}", unread.start);
         }
@@ -61,7 +61,7 @@ pub(super) async fn find(
     spec: OffsetSpec,
     span: TimeSpan,
     resume: Option<&ResumePoint>,
-) -> Result<Vec<Partition>, ServiceError> {
+) -> Result<Vec<RemainingRange>, ServiceError> {
     let logs = &context.app.logs;
     // After the barrier, this node's offsets cover all that was acknowledged before the request.
     let catalog = logs.set()?.backend.read_barrier().await?;
@@ -89,7 +89,7 @@ pub(super) async fn find(
             (None, _) => lowest,
         };
 
-        partitions.push(Partition {
+        partitions.push(RemainingRange {
             number,
             log,
             unread: start..next,
@@ -103,7 +103,7 @@ pub(super) async fn find(
     }
     // A start that has been removed since the earlier page must not move on silently.
     let span = if resume.is_some() { TimeSpan { since_us: None, ..span } } else { span };
-    for Partition { log, unread, .. } in &mut partitions {
+    for RemainingRange { log, unread, .. } in &mut partitions {
         let range = ReadRange { from: unread.start, to: Some(unread.end) };
         let range = offset_lookup::narrow(log, range, span).await?;
         *unread = range.from..range.to.unwrap_or(unread.end);
@@ -112,8 +112,8 @@ pub(super) async fn find(
 }
 
 /// Fails if a partition no longer has the offset at which a read resumes, or doesn't have it yet.
-pub(super) fn check_starts(partitions: &[Partition]) -> Result<(), (ServiceError, u32)> {
-    partitions.iter().try_for_each(|Partition { number, log, unread, .. }| {
+pub(super) fn check_starts(partitions: &[RemainingRange]) -> Result<(), (ServiceError, u32)> {
+    partitions.iter().try_for_each(|RemainingRange { number, log, unread, .. }| {
         let LogInfo { lowest, next, .. } = log.info();
         let offset = unread.start;
         let is_in_log = (lowest..=log.append_offset()).contains(&offset);
@@ -131,7 +131,10 @@ pub(super) fn check_starts(partitions: &[Partition]) -> Result<(), (ServiceError
 /// partition, take the newest. Fewer than `step` records of each partition are newer than that one. So while at least
 /// `step` records for each partition are still wanted, its partition can move back by a whole step. The step shrinks
 /// with the number that is still wanted, down to a single record.
-async fn keep_newest(partitions: &mut [Partition], n_records: u64) -> Result<(), ServiceError> {
+async fn keep_newest(
+    partitions: &mut [RemainingRange],
+    n_records: u64,
+) -> Result<(), ServiceError> {
     let lowest = Vec::from_iter(partitions.iter().map(|partition| partition.unread.start));
     let mut gaps = Vec::new();
     for partition in &*partitions {
@@ -172,12 +175,12 @@ async fn keep_newest(partitions: &mut [Partition], n_records: u64) -> Result<(),
 /// The time of the record that lies `step` offsets before a partition's start, not counting gaps; `None` if that is
 /// below `lowest`. An offset without a record has the time of the next record.
 async fn time_back(
-    partition: &Partition,
+    partition: &RemainingRange,
     gaps: &GapList,
     step: u64,
     lowest: Offset,
 ) -> Result<Option<u64>, ServiceError> {
-    let Partition { log, unread, .. } = partition;
+    let RemainingRange { log, unread, .. } = partition;
     if gaps.n_records(lowest..unread.start) < step {
         return Ok(None);
     }

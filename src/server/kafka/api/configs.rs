@@ -6,7 +6,7 @@ use super::nodes::Nodes;
 use super::topics::apply;
 use crate::log::{DefinitionChange, LogEntry, LogName, SettingsChange, TopicAction, TopicChange};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::server::kafka::failure::of_controller;
 use crate::service::kafka_settings::topic_settings::{Config, DEFAULT};
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -66,7 +66,7 @@ fn write_result<'a, T>(
     result: &Result<T, Failure>,
 ) -> &'a mut Writer {
     match kind {
-        TOPIC => out.outcome(Resource::Topic(name), result),
+        TOPIC => out.outcome(FailedResource::Topic(name), result),
         _ => out.outcome(name, result),
     };
     out.message(result).i8(kind).string(name)

@@ -9,12 +9,12 @@ use super::membership::{ask, member_metadata, new_member_id};
 use super::operations;
 use super::topic_ids::{first_log_of, id_of_log};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource, topics};
+use crate::server::kafka::call::{Call, FailedResource, topics};
 use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::assignors::{RANGE, UNIFORM};
 use crate::server::kafka::groups::consumer::{DescribedMember, Description, Heartbeat};
 use crate::server::kafka::groups::partitions::{TopicNames, by_topic};
-use crate::server::kafka::groups::state::{Progress, Reply};
+use crate::server::kafka::groups::state::{HeartbeatProgress, Reply};
 use crate::service::blocking::spawn_blocking;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::pattern::translate;
@@ -47,8 +47,9 @@ pub(super) async fn heartbeat(
         call.broker.groups.note_heartbeat(group, &id, has_joined && is_unknown);
     }
 
-    out.throttle(0).outcome(Resource::Group(group), &reply).message(&reply);
-    let Ok(Reply::Progress(Progress { epoch, assignment, has_target, missed_topic })) = reply
+    out.throttle(0).outcome(FailedResource::Group(group), &reply).message(&reply);
+    let Ok(Reply::Progress(HeartbeatProgress { epoch, assignment, has_target, missed_topic })) =
+        reply
     else {
         out.nullable_string(None).i32(0).i32(0).i8(NULL);
         return;
@@ -174,7 +175,7 @@ pub(super) async fn describe(
         };
 
         let described = described.await.map(|group| visible_part(call, group));
-        out.outcome(Resource::Group(&name), &described).message(&described).string(&name);
+        out.outcome(FailedResource::Group(&name), &described).message(&described).string(&name);
         match described {
             Ok(Description { state, epoch, assignor, members }) => out
                 .string(state)

@@ -5,7 +5,7 @@ use futures_util::{StreamExt, stream};
 
 use crate::log::{GapList, LogName, Offset};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::service::audit::Event;
 use crate::service::kafka_settings::cleanup_policy::CleanupPolicy;
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -29,7 +29,7 @@ pub(super) async fn delete(call: &Call<'_>, topics: Topics<(i32, i64)>, out: &mu
             n_deleted += deleted.as_ref().map_or(0, |(_, n_records)| *n_records);
             let start = deleted.map(|(start, _)| start);
             out.i32(index).i64(start.as_ref().map_or(-1, |start| start.0.cast_signed()));
-            out.outcome(Resource::Partition(&name, index), &start).end();
+            out.outcome(FailedResource::Partition(&name, index), &start).end();
         }
         call.summarize(Event::records_deleted(&name), n_deleted);
         out.end();

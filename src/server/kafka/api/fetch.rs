@@ -33,16 +33,16 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use self::attempt::{Attempt, Partition};
+use self::attempt::{AttemptedPartition, FetchAttempt};
 use super::topic_ids::with_names;
 use crate::log::{BatchCodec, Catalog, LogName, Offset, StoredFeature};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::server::kafka::fetch_session::FetchSession;
 use crate::server::kafka::partition_read::Found;
 use crate::server::kafka::watched::Watched;
 use crate::server::limits::response_budget::ResponseReservation;
-use crate::service::{Arrival, LogHandle, ServiceError};
+use crate::service::{LogHandle, PendingDownload, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Fetch, FetchPartition, SessionUse};
@@ -98,9 +98,9 @@ async fn long_poll(
     let partitions = partitions_in_turn(call, topics, watched).await;
     let read = || async {
         let topics = check_topics(call, topics, version);
-        Attempt::new(call, request, batch_bytes, topics, &partitions).read_all().await
+        FetchAttempt::new(call, request, batch_bytes, topics, &partitions).read_all().await
     };
-    let memory_bytes = |attempt: &Attempt| attempt.memory_bytes + field_bytes;
+    let memory_bytes = |attempt: &FetchAttempt| attempt.memory_bytes + field_bytes;
     let mut may_wait = true;
 
     loop {
@@ -112,7 +112,7 @@ async fn long_poll(
         };
 
         let is_due = attempt.is_enough() || !may_wait;
-        let Attempt { n_bytes, awaited, downloads, mut found, compressions, .. } = attempt;
+        let FetchAttempt { n_bytes, awaited, downloads, mut found, compressions, .. } = attempt;
         if is_due {
             compressions.finish(&mut found).await.ok()?;
             call.broker.fetched.in_stored_batches.inc_by(attempt.n_stored_records);
@@ -124,7 +124,8 @@ async fn long_poll(
         // Records aren't kept during the wait, because other fetches may need their memory.
         let unchanged = (n_bytes == 0).then_some(found);
         drop((compressions, memory));
-        let mut downloads = FuturesUnordered::from_iter(downloads.into_iter().map(Arrival::wait));
+        let mut downloads =
+            FuturesUnordered::from_iter(downloads.into_iter().map(PendingDownload::wait));
         let waited = tokio::select! {
             biased;
             waited = timeout_at(deadline, wait_for_any(watched, &awaited, n_bytes > 0)) => waited,
@@ -145,7 +146,7 @@ async fn partitions_in_turn(
     call: &Call<'_>,
     topics: &Topics<FetchPartition>,
     watched: &mut Watched,
-) -> Arc<[Partition]> {
+) -> Arc<[AttemptedPartition]> {
     let mut logs = watched.resolve(call, topics).await.into_iter();
     let mut partitions = Vec::with_capacity(logs.len());
     let catalog = call.set.backend.cached_catalog().filter(|it| it.uses(StoredFeature::SwapEnds));
@@ -157,7 +158,13 @@ async fn partitions_in_turn(
                 swap_end(catalog, topic, request, &log.as_ref().ok()?.1)
             });
             let swap_end = swap_end.unwrap_or_default();
-            partitions.push(Partition { topic, place: partitions.len(), request, log, swap_end });
+            partitions.push(AttemptedPartition {
+                topic,
+                place: partitions.len(),
+                request,
+                log,
+                swap_end,
+            });
         }
     }
     partitions
@@ -179,7 +186,7 @@ fn swap_end(
 }
 
 /// Undoes the order of [`partitions_in_turn`].
-fn in_order_of_request<T>(partitions: &[Partition], found: Vec<T>) -> Vec<T> {
+fn in_order_of_request<T>(partitions: &[AttemptedPartition], found: Vec<T>) -> Vec<T> {
     let mut found = Vec::from_iter(partitions.iter().map(|it| it.place).zip(found));
     found.sort_unstable_by_key(|(place, _)| *place);
     found.into_iter().map(|(_, found)| found).collect()
@@ -273,7 +280,7 @@ fn write_response(
     out.throttle(0).since(7, |out| out.error(code::NONE).i32(session.id()));
     out.array(named, |out, (name, partitions)| {
         out.string(name).array(partitions, |out, (index, read)| {
-            out.i32(index).outcome(Resource::Partition(name, index), &read);
+            out.i32(index).outcome(FailedResource::Partition(name, index), &read);
             write_partition(out, read.ok(), fetch.is_read_committed)
         })
     });

@@ -8,9 +8,9 @@ use super::offsets::check_none_pending;
 use super::operations;
 use crate::log::{CONSUMER, Catalog, GroupProtocol, OffsetUpdate};
 use crate::server::admission::{Action, Need};
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::server::kafka::failure::of_coordinator;
-use crate::server::kafka::groups::any::{AnyGroup, Listing};
+use crate::server::kafka::groups::any::{AnyGroup, GroupListing};
 use crate::server::kafka::groups::consumer::Description;
 use crate::server::kafka::groups::partitions::{encode_assignment, encode_subscription};
 use crate::server::kafka::groups::state::{Group, Phase};
@@ -34,7 +34,7 @@ pub(super) async fn describe(
     for name in groups.names {
         let operations = operations::of_group(call, &name, groups.with_operations);
         if let failed @ Err(_) = call.check_group(&name, Need::SeeGroup) {
-            out.outcome(Resource::Group(&name), &failed)
+            out.outcome(FailedResource::Group(&name), &failed)
                 .string(&name)
                 .string("")
                 .string("")
@@ -112,7 +112,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
         let pending = open.flat_map(|open| open.cursors.keys().map(|(group, _)| group.as_str()));
         let recent = call.broker.groups.recent(&catalog);
         for name in catalog.cursor_names().chain(pending).chain(recent.iter().map(String::as_str)) {
-            groups.entry(name.to_owned()).or_insert_with(|| Listing {
+            groups.entry(name.to_owned()).or_insert_with(|| GroupListing {
                 protocol_type: CONSUMER.to_owned(),
                 state: EMPTY,
                 group_type: GroupProtocol::Classic.name(),
@@ -144,7 +144,7 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
     out.throttle(1).outcome("all groups", &listed);
     out.array(
         listed.unwrap_or_default(),
-        |out, (name, Listing { protocol_type, state, group_type })| {
+        |out, (name, GroupListing { protocol_type, state, group_type })| {
             out.string(&name).string(&protocol_type);
             out.since(4, |out| out.string(state)).since(5, |out| out.string(group_type))
         },
@@ -160,7 +160,7 @@ pub(super) async fn delete(call: &Call<'_>, groups: BTreeSet<String>, out: &mut 
             call.broker.groups.note_deletion(&name);
             call.actor().log(&Event::group_deleted(&name));
         }
-        out.string(&name).outcome(Resource::Group(&name), &deleted).end();
+        out.string(&name).outcome(FailedResource::Group(&name), &deleted).end();
     }
 }
 

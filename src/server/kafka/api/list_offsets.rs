@@ -6,7 +6,7 @@ use std::ops::{ControlFlow, Range};
 use crate::error::StableCode;
 use crate::log::{Offset, RecordRef};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::blocking::spawn_blocking;
 use crate::service::{LogHandle, Record, ScanLimits, ServiceError};
@@ -67,7 +67,7 @@ pub(super) async fn list(call: &Call<'_>, request: ListOffsets, out: &mut Writer
     for (name, partitions) in &topics {
         out.string(name).count(partitions.len());
         for (&(index, _), found) in partitions.iter().zip(results.by_ref()) {
-            out.i32(index).outcome(Resource::Partition(name, index), &found);
+            out.i32(index).outcome(FailedResource::Partition(name, index), &found);
             let (timestamp, offset) = found.unwrap_or(NOT_FOUND);
             out.i64(timestamp).i64(offset).since(4, |epoch| epoch.i32(-1)).end();
         }

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::coordinator::Waiter;
 use crate::server::kafka::groups::member::MemberMetadata;
@@ -63,7 +63,7 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
         Err(failure) => Err(failure),
     };
 
-    out.throttle(2).outcome(Resource::Group(group), &reply);
+    out.throttle(2).outcome(FailedResource::Group(group), &reply);
     let has_id =
         reply.as_ref().err().is_none_or(|failure| failure.code == code::MEMBER_ID_REQUIRED);
     let joined = match reply {
@@ -147,7 +147,7 @@ pub(super) async fn sync(
     let assignment =
         if let Ok(Reply::Assigned(assignment)) = &reply { &assignment[..] } else { &[] };
     let (protocol_type, protocol) = protocol.filter(|_| reply.is_ok()).unzip();
-    out.throttle(1).outcome(Resource::Group(&claim.group), &reply);
+    out.throttle(1).outcome(FailedResource::Group(&claim.group), &reply);
     out.since(5, |out| {
         out.nullable_string(protocol_type.as_deref()).nullable_string(protocol.as_deref())
     });
@@ -164,7 +164,7 @@ pub(super) async fn heartbeat(call: &Call<'_>, claim: &Membership, out: &mut Wri
             .await?
             .map_err(Failure::from)
     };
-    out.throttle(1).outcome(Resource::Group(group), &renewed.await);
+    out.throttle(1).outcome(FailedResource::Group(group), &renewed.await);
 }
 
 pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], out: &mut Writer) {
@@ -185,7 +185,7 @@ pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], ou
     // still find the last member in the catalog. An error is ignored, because the members have left either way.
     drop(stored.await);
 
-    let group = Resource::Group(group);
+    let group = FailedResource::Group(group);
     if out.throttle(1).version < 3 {
         out.outcome(group, &left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));
         return;

@@ -8,7 +8,7 @@ use super::topic_ids::{TopicIds, topic_id};
 use super::topics::apply;
 use crate::log::{Catalog, LogName, LogSettings, TopicAction, TopicChange};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource, partitions, topics};
+use crate::server::kafka::call::{Call, FailedResource, partitions, topics};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{TopicRef, WantedOperations};
 use crate::wire::kafka::writer::Writer;
@@ -34,7 +34,7 @@ impl Described {
 }
 
 /// A topic that a request has named.
-enum Found {
+enum NamedTopic {
     Existing(Described),
     Created(LogName),
 }
@@ -75,7 +75,7 @@ pub(super) async fn describe(
         let (in_sync, offline): (Vec<i32>, Vec<i32>) =
             replicas.iter().partition(|id| nodes.available_voters.contains(id));
         let has_name = !name.is_empty() || id == 0 || out.version < 12;
-        out.outcome(Resource::Topic(&name), &n_partitions)
+        out.outcome(FailedResource::Topic(&name), &n_partitions)
             .nullable_string(has_name.then_some(&name))
             .since(10, |out| out.uuid(id))
             .since(1, |is_internal| is_internal.bool(false));
@@ -116,17 +116,17 @@ async fn describe_named(
             _ => ids
                 .find(call, &topic)
                 .and_then(|log| existing(catalog, &log.name))
-                .map(Found::Existing),
+                .map(NamedTopic::Existing),
         };
         results.push((topic, found));
     }
 
-    let has_created = results.iter().any(|(_, found)| matches!(found, Ok(Found::Created(_))));
+    let has_created = results.iter().any(|(_, found)| matches!(found, Ok(NamedTopic::Created(_))));
     let after = if has_created { call.set.backend.read_barrier().await.ok() } else { None };
-    let describe = |(TopicRef { name, id }, found): (_, Result<Found, Failure>)| {
+    let describe = |(TopicRef { name, id }, found): (_, Result<NamedTopic, Failure>)| {
         let described = found.and_then(|found| match found {
-            Found::Existing(described) => Ok(described),
-            Found::Created(topic) => {
+            NamedTopic::Existing(described) => Ok(described),
+            NamedTopic::Created(topic) => {
                 let described = after.as_ref().and_then(|after| Described::of(after, &topic));
                 described.ok_or_else(|| code::LEADER_NOT_AVAILABLE.into())
             }
@@ -150,11 +150,11 @@ async fn find_or_create(
     catalog: &Catalog,
     name: &str,
     may_create: bool,
-) -> Result<Found, Failure> {
+) -> Result<NamedTopic, Failure> {
     let topic = call.topic(name, Need::SeeTopic)?;
     let unknown = code::UNKNOWN_TOPIC_OR_PARTITION;
     match existing(catalog, &topic) {
-        found if found.is_ok() || !may_create => found.map(Found::Existing),
+        found if found.is_ok() || !may_create => found.map(NamedTopic::Existing),
         _ if catalog.is_restoring(&topic) => Err(unknown.because(code::BEING_RESTORED)),
         _ if !call.broker.topics.auto_create => {
             Err(unknown.because("it isn't created, because of --no-kafka-auto-create"))
@@ -179,11 +179,11 @@ async fn find_or_create(
     }
 }
 
-async fn create(call: &Call<'_>, topic: LogName) -> Result<Found, Failure> {
+async fn create(call: &Call<'_>, topic: LogName) -> Result<NamedTopic, Failure> {
     let n_partitions = call.broker.topics.n_partitions.cast_unsigned();
     let action = TopicAction::Create { n_partitions, settings: LogSettings::default() };
     apply(call, TopicChange::new(&topic, action), false).await?;
-    Ok(Found::Created(topic))
+    Ok(NamedTopic::Created(topic))
 }
 
 /// Checks the key of FindCoordinator, which names a group or a transactional id.
@@ -191,18 +191,18 @@ fn check_key<'a>(
     call: &Call<'_>,
     key: &'a str,
     key_type: i8,
-) -> (Resource<'a>, Result<(), Failure>) {
+) -> (FailedResource<'a>, Result<(), Failure>) {
     const GROUP: i8 = 0;
     const TRANSACTION: i8 = 1;
     match key_type {
-        GROUP => (Resource::Group(key), call.check_group(key, Need::SeeGroup)),
+        GROUP => (FailedResource::Group(key), call.check_group(key, Need::SeeGroup)),
         TRANSACTION => (
-            Resource::TransactionalId(key),
+            FailedResource::TransactionalId(key),
             call.check_transactional_id(key, Need::FindTransaction),
         ),
         _ => {
             let reason = "only consumer groups and transactions have coordinators";
-            (Resource::Group(key), Err(code::INVALID_REQUEST.because(reason)))
+            (FailedResource::Group(key), Err(code::INVALID_REQUEST.because(reason)))
         }
     }
 }

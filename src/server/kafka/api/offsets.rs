@@ -7,7 +7,7 @@ use crate::log::{
     CONSUMER, Catalog, Cursor, CursorUpdate, LogEntry, LogName, Offset, OffsetUpdate,
 };
 use crate::server::admission::{Action, Need};
-use crate::server::kafka::call::{Call, Resource, partition_entry, partitions};
+use crate::server::kafka::call::{Call, FailedResource, partition_entry, partitions};
 use crate::server::kafka::failure::{of_committed_log, of_coordinator};
 use crate::server::kafka::groups::consumer::HeldTopics;
 use crate::service::audit::Event;
@@ -69,11 +69,11 @@ pub(super) fn write_commits(
     checked: Vec<Result<(), Failure>>,
     committed: &Result<(), Failure>,
 ) {
-    let group = Resource::Group(group);
+    let group = FailedResource::Group(group);
     let mut checked = checked.into_iter();
     out.array(topics, |out, (name, commits)| {
         out.string(name).array(commits, |out, commit| {
-            let partition = Resource::Partition(name, commit.index);
+            let partition = FailedResource::Partition(name, commit.index);
             out.i32(commit.index);
             match checked.next() {
                 Some(own @ Err(_)) => out.outcome(format_args!("{group}, {partition}"), &own),
@@ -197,7 +197,7 @@ fn fetch_group(
     let asked = asked.or_else(|| allowed.is_ok().then(|| committed(call, catalog, group)));
     // From version 2 on, a failure of the group is reported once, without partitions.
     let asked = asked.filter(|_| allowed.is_ok() || out.version < 2);
-    let group_resource = Resource::Group(group);
+    let group_resource = FailedResource::Group(group);
 
     out.array(merged(asked.unwrap_or_default()), |out, (name, indexes)| {
         let topic = allowed.clone().and_then(|()| {
@@ -216,7 +216,7 @@ fn fetch_group(
             let (offset, note) =
                 cursor.map_or((-1, ""), |cursor| (cursor.offset.0.cast_signed(), &cursor.note));
             out.i32(index).i64(offset).since(5, |epoch| epoch.i32(-1)).string(note);
-            out.outcome(format_args!("{group_resource}, {}", Resource::Topic(&name)), &found)
+            out.outcome(format_args!("{group_resource}, {}", FailedResource::Topic(&name)), &found)
         })
     });
 
@@ -279,12 +279,12 @@ pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, o
             call.actor().log(&Event::offsets_deleted(group, topic));
         }
     }
-    let group = Resource::Group(group);
+    let group = FailedResource::Group(group);
     out.outcome(group, &deleted).throttle(0);
     let results = topics.iter().zip(deleted.unwrap_or_default());
     out.array(results, |out, ((name, indexes), results)| {
         out.string(name).array(indexes.iter().zip(results), |out, (index, result)| {
-            let partition = Resource::Partition(name, *index);
+            let partition = FailedResource::Partition(name, *index);
             out.i32(*index).outcome(format_args!("{group}, {partition}"), &result)
         })
     });

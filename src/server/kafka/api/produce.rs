@@ -12,7 +12,7 @@ use crate::log::{
     StorableRecords, StoredFeature, TimeRules,
 };
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource};
+use crate::server::kafka::call::{Call, FailedResource};
 use crate::server::kafka::decompressor::{Decompressed, Decompressor, StoredCodecs};
 use crate::server::kafka::failure::without_producer_fenced;
 use crate::server::kafka::fencing::{BatchTransaction, producer_epoch, transaction_of_batch};
@@ -59,7 +59,7 @@ const WITH_START_OFFSET: [ErrorCode; 7] = [
 const ABORTABLE_SINCE: i16 = 11;
 
 /// What has become of the batch for one partition.
-struct Partition {
+struct ProducedPartition {
     index: i32,
     /// The log's start offset, or -1 if there is no log.
     lowest: i64,
@@ -79,7 +79,7 @@ struct Submitted {
 
 /// What a producer is told about a batch that is stored.
 #[derive(Clone, Copy)]
-struct Stored {
+struct StoredReceipt {
     first_offset: i64,
     /// The time of the append in Unix milliseconds, or -1 if the records keep their own.
     append_time: i64,
@@ -142,7 +142,7 @@ pub(in crate::server::kafka) async fn submit(
             };
 
             may_continue &= !submitted.as_ref().is_err_and(|failure| failure.is_transient);
-            partitions.push(Partition { index, lowest, batch_id, submitted });
+            partitions.push(ProducedPartition { index, lowest, batch_id, submitted });
         }
         topics.push((name, partitions));
     }
@@ -207,21 +207,21 @@ async fn submit_batch(
 
 /// Waits until each batch is stored or has failed, and writes the response.
 async fn respond(
-    topics: Vec<(String, Vec<Partition>)>,
+    topics: Vec<(String, Vec<ProducedPartition>)>,
     unacknowledged: Arc<Unacknowledged>,
     mut out: Writer,
 ) -> Writer {
     out.count(topics.len());
     for (name, partitions) in topics {
         out.string(&name).count(partitions.len());
-        for Partition { index, lowest, batch_id, submitted } in partitions {
+        for ProducedPartition { index, lowest, batch_id, submitted } in partitions {
             let appended = async { stored(submitted?).await }.await;
             if let Some(id) = batch_id {
                 unacknowledged.finish(id, appended.as_ref().err().is_none_or(has_lost_transaction));
             }
 
             let appended = appended.map_err(|failure| in_version(failure, out.version));
-            out.i32(index).outcome(Resource::Partition(&name, index), &appended);
+            out.i32(index).outcome(FailedResource::Partition(&name, index), &appended);
             write_offsets(&mut out, &appended, lowest);
         }
         out.end();
@@ -273,10 +273,10 @@ fn in_version(failure: Failure, version: i16) -> Failure {
 }
 
 /// Writes the fields of a partition that follow its error code.
-fn write_offsets(out: &mut Writer, appended: &Result<Stored, Failure>, lowest: i64) {
+fn write_offsets(out: &mut Writer, appended: &Result<StoredReceipt, Failure>, lowest: i64) {
     let failure = appended.as_ref().err();
     let has_lowest = failure.is_none_or(|failure| WITH_START_OFFSET.contains(&failure.code));
-    let stored = appended.as_ref().unwrap_or(&Stored { first_offset: -1, append_time: -1 });
+    let stored = appended.as_ref().unwrap_or(&StoredReceipt { first_offset: -1, append_time: -1 });
     out.i64(stored.first_offset).since(2, |out| out.i64(stored.append_time));
     out.since(5, |out| out.i64(if has_lowest { lowest } else { -1 }));
     out.since(8, |out| {
@@ -297,7 +297,7 @@ async fn append_time(log: &LogHandle, appended: Appended) -> Option<i64> {
 }
 
 /// Waits for an append. If the batch is a retry of one that is stored already, the result describes the stored batch.
-async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
+async fn stored(submitted: Submitted) -> Result<StoredReceipt, Failure> {
     let Submitted { pending, is_pipelined, timed_log, compressed } = submitted;
     match pending.await {
         Ok(appended) => {
@@ -307,7 +307,7 @@ async fn stored(submitted: Submitted) -> Result<Stored, Failure> {
                 None => None,
             };
             let first_offset = appended.first_offset.0.cast_signed();
-            Ok(Stored { first_offset, append_time: append_time.unwrap_or(-1) })
+            Ok(StoredReceipt { first_offset, append_time: append_time.unwrap_or(-1) })
         }
         // The batch may have been appended, so it isn't logged as rejected.
         Err(ServiceError { code: StableCode::AnswerLost, .. }) => {

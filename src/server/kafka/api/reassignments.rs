@@ -7,7 +7,7 @@ use super::replicas::{count, different_numbers};
 use super::topics::apply;
 use crate::log::{DefinitionChange, LogName, SettingsChange, TopicAction, TopicChange};
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource, partition_entry};
+use crate::server::kafka::call::{Call, FailedResource, partition_entry};
 use crate::server::kafka::failure::of_controller;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::Topics;
@@ -32,7 +32,9 @@ pub(super) async fn reassign(call: &Call<'_>, topics: Topics<Reassignment>, out:
     for ((name, partitions), results) in by_name.into_iter().zip(outcomes) {
         let results = results.unwrap_or_else(|failure| vec![Err(failure); partitions.len()]);
         out.string(&name).array(partitions.iter().zip(results), |out, ((index, _), result)| {
-            out.i32(*index).outcome(Resource::Partition(&name, *index), &result).message(&result)
+            out.i32(*index)
+                .outcome(FailedResource::Partition(&name, *index), &result)
+                .message(&result)
         });
         out.end();
     }

@@ -18,7 +18,7 @@ use crate::log::{
 use crate::server::ServerConfig;
 use crate::server::caller::Caller;
 use crate::server::kafka::broker::{Broker, Endpoint, TopicDefaults};
-use crate::server::kafka::call::{Call, Client};
+use crate::server::kafka::call::{Call, KafkaClientInfo};
 use crate::server::kafka::connection::DecodedRequest;
 use crate::server::kafka::watched::Watched;
 use crate::service::{
@@ -212,7 +212,8 @@ async fn a_request_takes_one_read_index() {
     let config = Arc::new(ServerConfig::for_records_of(1000));
     let broker = &Broker::new(registry, config, topics, <_>::default(), &Metrics::default());
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false, security: None };
-    let client = &Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+    let client =
+        &KafkaClientInfo { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
     let caller = &Caller::default();
 
     let reading = requests().into_iter().map(|request| (request, 1));

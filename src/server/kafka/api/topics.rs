@@ -10,7 +10,7 @@ use crate::log::{
     TopicAction, TopicChange,
 };
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource, partitions};
+use crate::server::kafka::call::{Call, FailedResource, partitions};
 use crate::server::kafka::failure::of_controller;
 use crate::service::audit::Event;
 use crate::wire::kafka::error_code::{self as code, Failure};
@@ -43,7 +43,7 @@ pub(super) async fn create(
         let created = result.as_ref().ok();
         let log = created.and_then(|created| catalog.as_ref()?.get(&created.topic).ok());
         out.string(name).since(7, |out| out.uuid(log.map_or(0, topic_id)));
-        out.outcome(Resource::Topic(name), &result).message(&result);
+        out.outcome(FailedResource::Topic(name), &result).message(&result);
 
         // As in Kafka, the right to create a topic doesn't include seeing its settings. The tagged field 0 says so.
         let is_hidden = |it: &Created| !call.caller.may(&it.topic, Need::SeeSettings);
@@ -134,7 +134,7 @@ pub(super) async fn grow(
 ) {
     let results = handle_each(&topics, |new| grow_one(call, new, validate_only)).await;
     out.throttle(0).array(results, |out, (name, result)| {
-        out.string(name).outcome(Resource::Topic(name), &result).message(&result)
+        out.string(name).outcome(FailedResource::Topic(name), &result).message(&result)
     });
 }
 
@@ -188,7 +188,7 @@ pub(super) async fn delete(call: &Call<'_>, topics: BTreeSet<TopicRef>, out: &mu
         let first_partition = || catalog.as_ref().ok()?.get(&LogName::new(name).ok()?).ok();
         let id = first_partition().filter(|_| deleted.is_ok()).map_or(topic.id, topic_id);
         out.nullable_string((!name.is_empty() || id == 0).then_some(name));
-        out.since(6, |out| out.uuid(id)).outcome(Resource::Topic(name), &deleted);
+        out.since(6, |out| out.uuid(id)).outcome(FailedResource::Topic(name), &deleted);
         out.since(5, |out| out.message(&deleted)).end();
     }
 }

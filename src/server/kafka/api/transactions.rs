@@ -10,7 +10,7 @@ use crate::log::{
     TransactionOutcome, TransactionState,
 };
 use crate::server::admission::Need;
-use crate::server::kafka::call::{Call, Resource, partition_entry};
+use crate::server::kafka::call::{Call, FailedResource, partition_entry};
 use crate::server::kafka::failure::{of_coordinator, of_transaction, without_producer_fenced};
 use crate::server::kafka::fencing::{self, Sender, producer_epoch};
 use crate::server::kafka::groups::consumer::HeldTopics;
@@ -36,7 +36,7 @@ pub(super) async fn init(call: &Call<'_>, request: &InitProducerId, out: &mut Wr
         None => Ok(producer_epoch((RandomState::new().hash_one(0) >> 1).cast_signed(), 0)),
     };
     let started = in_version(started, out.version >= INIT_FENCED_SINCE);
-    out.throttle(0).outcome(Resource::TransactionalId(id.unwrap_or_default()), &started);
+    out.throttle(0).outcome(FailedResource::TransactionalId(id.unwrap_or_default()), &started);
     let producer = started.unwrap_or(producer_epoch(-1, -1));
     out.i64(producer.id).i16(producer.epoch.cast_signed());
 }
@@ -144,8 +144,10 @@ pub(super) async fn add_partitions(
     let mut checked = checked.into_iter();
     out.throttle(0).array(topics, |out, (name, indexes)| {
         out.string(name).array(indexes, |out, index| match checked.next() {
-            Some(own @ Err(_)) => out.i32(*index).outcome(Resource::Partition(name, *index), &own),
-            _ => out.i32(*index).outcome(Resource::TransactionalId(&claim.id), &added),
+            Some(own @ Err(_)) => {
+                out.i32(*index).outcome(FailedResource::Partition(name, *index), &own)
+            }
+            _ => out.i32(*index).outcome(FailedResource::TransactionalId(&claim.id), &added),
         })
     });
 }
@@ -164,7 +166,7 @@ pub(super) async fn add_offsets(
         lock.join(producer, Vec::new()).await.map_err(of_transaction)
     };
     let added = in_version(added.await, out.version >= FENCED_SINCE);
-    out.throttle(0).outcome(Resource::TransactionalId(&claim.id), &added);
+    out.throttle(0).outcome(FailedResource::TransactionalId(&claim.id), &added);
 }
 
 /// Serves TxnOffsetCommit. Each partition is checked by itself, and all that pass get a pending cursor.
@@ -236,7 +238,7 @@ pub(super) async fn end(call: &Call<'_>, claim: &ProducerClaim, is_commit: bool,
         lock.end(producer, outcome).await.map_err(of_transaction)
     };
     let ended = in_version(ended.await, out.version >= FENCED_SINCE);
-    out.throttle(0).outcome(Resource::TransactionalId(&claim.id), &ended);
+    out.throttle(0).outcome(FailedResource::TransactionalId(&claim.id), &ended);
 }
 
 // ListTransactions, DescribeTransactions and DescribeProducers. They show only the ids that the caller may use.
@@ -302,7 +304,7 @@ pub(super) async fn describe(call: &Call<'_>, ids: BTreeSet<String>, out: &mut W
     out.throttle(0).count(ids.len());
     for id in ids {
         let state = state_of(call, &id).await;
-        out.outcome(Resource::TransactionalId(&id), &state).string(&id);
+        out.outcome(FailedResource::TransactionalId(&id), &state).string(&id);
         match state {
             Ok(state) => write_state(call, &state, out),
             Err(_) => out.string("").i32(0).i64(-1).i64(-1).i16(-1).count(0),
@@ -352,7 +354,7 @@ pub(super) async fn producers(call: &Call<'_>, topics: Topics<i32>, out: &mut Wr
                 let log = partition_entry(catalog.as_ref().map_err(Failure::clone)?, topic, index);
                 Ok(log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?)
             });
-            out.i32(index).outcome(Resource::Partition(&name, index), &log).message(&log);
+            out.i32(index).outcome(FailedResource::Partition(&name, index), &log).message(&log);
             let found = log.ok().and_then(|log| producers.get(&log.name));
             out.array(found.map_or(&[][..], Vec::as_slice), |out, (state, start)| {
                 // The catalog knows no sequences, and there is no coordinator's epoch.

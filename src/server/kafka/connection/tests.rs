@@ -71,8 +71,11 @@ impl Server {
         let served = tokio::spawn(async move {
             let endpoint =
                 Endpoint { address: "localhost:1".into(), is_external: false, security: None };
-            let client =
-                Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+            let client = KafkaClientInfo {
+                address: ([127, 0, 0, 1], 1).into(),
+                endpoint,
+                certificate: None,
+            };
             serve(other_end, &broker, &client, &slots, shutdown).await;
         });
         let mut request = Writer::bare();
@@ -264,7 +267,8 @@ async fn a_partition_is_looked_up_once_for_all_fetches() {
     let server = Server::start().await;
     let broker = &*server.broker;
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false, security: None };
-    let client = Client { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
+    let client =
+        KafkaClientInfo { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
     let login = Login::new(&broker.admission, &client, PATIENCE);
     let header = Header::default();
     let call = call(broker, (&client, Opened::default()), &login, &header)

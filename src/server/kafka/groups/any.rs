@@ -21,7 +21,7 @@ pub(in crate::server::kafka) enum AnyGroup<T> {
 }
 
 /// A group as ListGroups shows it.
-pub(in crate::server::kafka) struct Listing {
+pub(in crate::server::kafka) struct GroupListing {
     pub(in crate::server::kafka) protocol_type: String,
     pub(in crate::server::kafka) state: &'static str,
     pub(in crate::server::kafka) group_type: &'static str,
@@ -87,14 +87,14 @@ impl<T> AnyGroup<T> {
         }
     }
 
-    pub(super) fn listing(&self) -> Listing {
+    pub(super) fn listing(&self) -> GroupListing {
         match self {
-            AnyGroup::Classic(group) => Listing {
+            AnyGroup::Classic(group) => GroupListing {
                 protocol_type: group.protocol_type.clone(),
                 state: group.phase.name(),
                 group_type: GroupProtocol::Classic.name(),
             },
-            AnyGroup::Consumer(group) => Listing {
+            AnyGroup::Consumer(group) => GroupListing {
                 protocol_type: CONSUMER.to_owned(),
                 state: group.state(),
                 group_type: GroupProtocol::Consumer.name(),

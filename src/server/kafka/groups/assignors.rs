@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::partitions::{Partition, Partitions, Topic, TopicNames};
+use super::partitions::{AssignedPartition, Partitions, SubscribedTopic, TopicNames};
 
 /// The assignor that gives all members about as many partitions, and moves as few as it can.
 pub(in crate::server::kafka) const UNIFORM: &str = "uniform";
@@ -23,10 +23,10 @@ pub(super) struct Subscriber {
 }
 
 /// Topics with their numbers of partitions.
-pub(super) type Sizes = BTreeMap<Arc<Topic>, i32>;
+pub(super) type Sizes = BTreeMap<Arc<SubscribedTopic>, i32>;
 
 impl Subscriber {
-    fn wants(&self, topic: &Topic) -> bool {
+    fn wants(&self, topic: &SubscribedTopic) -> bool {
         self.topics.contains(&*topic.name)
     }
 }
@@ -80,13 +80,17 @@ struct Balance<'a> {
     members: &'a [Subscriber],
     /// The partitions of each member, which gives away the last ones first. Those are the ones that it has only just
     /// got, and then the highest numbers of all its topics, so that each topic stays spread out.
-    shares: Vec<Vec<Partition>>,
+    shares: Vec<Vec<AssignedPartition>>,
     /// Each member after its number of partitions.
     by_load: BTreeSet<(usize, usize)>,
 }
 
 impl Balance<'_> {
-    fn change<T>(&mut self, member: usize, change: impl FnOnce(&mut Vec<Partition>) -> T) -> T {
+    fn change<T>(
+        &mut self,
+        member: usize,
+        change: impl FnOnce(&mut Vec<AssignedPartition>) -> T,
+    ) -> T {
         self.by_load.remove(&(self.shares[member].len(), member));
         let result = change(&mut self.shares[member]);
         self.by_load.insert((self.shares[member].len(), member));

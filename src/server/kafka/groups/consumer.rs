@@ -40,7 +40,8 @@ use crate::log::{CONSUMER, LogId, StoredConsumer, StoredGroup, StoredMember};
 use crate::server::kafka::groups::assignors::{Subscriber, assign};
 use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::groups::partitions::{
-    Partitions, Topic, TopicNames, TopicSource, by_topic, encode_assignment, encode_subscription,
+    Partitions, SubscribedTopic, TopicNames, TopicSource, by_topic, encode_assignment,
+    encode_subscription,
 };
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::reader::Topics;
@@ -251,7 +252,7 @@ pub(in crate::server::kafka) enum CommitKind {
 
 /// The topics in which a committing member holds partitions, by name.
 #[derive(Debug, Default)]
-pub(in crate::server::kafka) struct HeldTopics(BTreeMap<Arc<str>, Arc<Topic>>);
+pub(in crate::server::kafka) struct HeldTopics(BTreeMap<Arc<str>, Arc<SubscribedTopic>>);
 
 impl HeldTopics {
     /// Rejects offsets that belong to an earlier topic of this name. They would skip records of the present one.
@@ -324,7 +325,7 @@ impl<T> ConsumerGroup<T> {
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// All that the assignor needs to know of a group.
-pub(super) struct Plan {
+pub(super) struct AssignmentPlan {
     assignor: &'static str,
     members: Vec<Subscriber>,
     /// The topics for which the current targets are right. `None` if the members have changed.
@@ -336,7 +337,7 @@ pub(super) struct Targets {
     of_members: Vec<(String, Partitions)>,
 }
 
-impl Plan {
+impl AssignmentPlan {
     /// Returns `None` if the current targets are still right.
     pub(super) fn run(self, source: &impl TopicSource) -> Option<Targets> {
         let subscribed = self.members.iter().flat_map(|it| it.topics.iter().map(String::as_str));
@@ -351,7 +352,7 @@ impl Plan {
             return None;
         }
         let sizes = topics.iter().filter_map(|(name, found)| {
-            found.map(|(id, n_partitions)| (Topic::new(name, id), n_partitions))
+            found.map(|(id, n_partitions)| (SubscribedTopic::new(name, id), n_partitions))
         });
         let targets = assign(self.assignor, &self.members, &sizes.collect());
         let ids = self.members.into_iter().map(|member| member.id);
@@ -362,7 +363,7 @@ impl Plan {
 /// Computes the members' targets. That may take long, so it works on a copy, while the group isn't locked.
 impl<T> ConsumerGroup<T> {
     /// Returns a plan to run, if the targets may be out of date.
-    pub(super) fn plan(&mut self, now: Instant) -> Option<Plan> {
+    pub(super) fn plan(&mut self, now: Instant) -> Option<AssignmentPlan> {
         if self.planned_at.is_some_and(|at| now < at + LOOKUP_INTERVAL) {
             return None;
         }
@@ -372,7 +373,7 @@ impl<T> ConsumerGroup<T> {
             topics: Arc::clone(&member.subscription.topics),
             previous: Arc::clone(&member.target),
         });
-        Some(Plan {
+        Some(AssignmentPlan {
             assignor: self.assignor(),
             members: members.collect(),
             planned_for: self.planned_at.replace(now).map(|_| Arc::clone(&self.topics)),
@@ -522,7 +523,7 @@ impl Consumer {
 
         let mut held = BTreeMap::new();
         for stored in extension.held {
-            let topic = Topic::new(stored.name, stored.id);
+            let topic = SubscribedTopic::new(stored.name, stored.id);
             held.extend(
                 stored.grants.iter().map(|&(number, epoch)| (topic.partition(number), epoch)),
             );

@@ -32,7 +32,7 @@ use tokio::sync::{Notify, OwnedRwLockReadGuard, RwLock, oneshot};
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::any::{AnyGroup, Listing};
+use super::any::{AnyGroup, GroupListing};
 use super::consumer::{CommitKind, HeldTopics};
 use super::state::{Reply, Room};
 use crate::locks::{Mutex, MutexGuard};
@@ -67,18 +67,18 @@ pub(in crate::server::kafka) struct Coordinator {
     logs: Arc<LogRegistry>,
     /// How long the offsets of a group without members are kept; `None` for ever.
     retention: Option<Duration>,
-    state: Mutex<State>,
+    state: Mutex<CoordinatorState>,
     /// The highest generation floor that this server has stored. The lock is held during the write, so that a lower
     /// floor never overwrites a higher one.
     stored_floor: tokio::sync::Mutex<i32>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct CoordinatorState {
     /// The term for which the groups were loaded. `None` while they aren't loaded.
     term: Option<u64>,
     loaded_at: Option<Instant>,
-    groups: BTreeMap<String, Entry>,
+    groups: BTreeMap<String, CoordinatedGroup>,
     /// The groups whose last members couldn't be removed from the catalog.
     unvacated: BTreeSet<String>,
     history: History,
@@ -96,9 +96,9 @@ struct Size {
 }
 
 #[derive(Debug)]
-struct Entry {
+struct CoordinatedGroup {
     group: AnyGroup<Waiter>,
-    /// The group's share of [`State::size`].
+    /// The group's share of [`CoordinatorState::size`].
     size: Size,
     /// The memory of the members as they were last stored.
     stored_bytes: usize,
@@ -116,7 +116,7 @@ struct Signals {
     writing: Arc<RwLock<()>>,
 }
 
-impl Drop for Entry {
+impl Drop for CoordinatedGroup {
     fn drop(&mut self) {
         self.signals.changed.notify_one();
     }
@@ -135,7 +135,7 @@ impl Coordinator {
         })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, CoordinatorState> {
         self.state.lock()
     }
 
@@ -178,7 +178,7 @@ impl Coordinator {
     pub(in crate::server::kafka) async fn term(self: &Arc<Self>) -> Result<u64, Failure> {
         let set = self.logs.set().map_err(of_coordinator)?;
         let Some(term) = set.backend.leading_term() else {
-            *self.state() = State::default();
+            *self.state() = CoordinatorState::default();
             return Err(code::NOT_COORDINATOR.into());
         };
         if self.state().term == Some(term) {
@@ -191,8 +191,11 @@ impl Coordinator {
             return Err(code::NOT_COORDINATOR.into());
         }
         if state.term != Some(term) {
-            *state =
-                State { term: Some(term), loaded_at: Some(Instant::now()), ..State::default() };
+            *state = CoordinatorState {
+                term: Some(term),
+                loaded_at: Some(Instant::now()),
+                ..CoordinatorState::default()
+            };
             for (name, bytes) in catalog.groups() {
                 match AnyGroup::decode(bytes, Instant::now()) {
                     Some(group) if name == GENERATION_FLOOR => state.floor = group.generation(),
@@ -209,22 +212,26 @@ impl Coordinator {
         Ok(term)
     }
 
-    fn start(self: &Arc<Self>, name: &str, group: AnyGroup<Waiter>, term: u64) -> Entry {
+    fn start(self: &Arc<Self>, name: &str, group: AnyGroup<Waiter>, term: u64) -> CoordinatedGroup {
         let signals = Arc::<Signals>::default();
         tokio::spawn(Arc::clone(self).run_group(name.to_owned(), Arc::clone(&signals), term));
         let size = Size::default();
         let stored_bytes = group.memory_bytes();
-        Entry { is_stored: group.has_members(), group, size, stored_bytes, signals }
+        CoordinatedGroup { is_stored: group.has_members(), group, size, stored_bytes, signals }
     }
 
-    fn state_in(&self, term: u64) -> Result<MutexGuard<'_, State>, Failure> {
+    fn state_in(&self, term: u64) -> Result<MutexGuard<'_, CoordinatorState>, Failure> {
         Some(self.state())
             .filter(|state| state.term == Some(term))
             .ok_or_else(|| code::NOT_COORDINATOR.into())
     }
 
     /// Like [`Coordinator::state_in`], but first forgets this group if its members were removed by force.
-    fn state_for(&self, term: u64, name: &str) -> Result<MutexGuard<'_, State>, Failure> {
+    fn state_for(
+        &self,
+        term: u64,
+        name: &str,
+    ) -> Result<MutexGuard<'_, CoordinatorState>, Failure> {
         let mut state = self.state_in(term)?;
         if state.groups.get(name).is_some_and(|entry| self.was_forced_out(name, entry))
             && let Some(entry) = state.groups.remove(name)
@@ -236,7 +243,7 @@ impl Coordinator {
     }
 
     /// True if a forced reset or deletion has removed the members that the coordinator had stored in the catalog.
-    fn was_forced_out(&self, name: &str, entry: &Entry) -> bool {
+    fn was_forced_out(&self, name: &str, entry: &CoordinatedGroup) -> bool {
         entry.is_stored && self.cached_catalog().is_some_and(|catalog| !catalog.has_members(name))
     }
 
@@ -272,7 +279,7 @@ impl Coordinator {
     }
 
     /// The bytes by which a group may grow.
-    fn room(&self, state: &State, name: &str) -> Room {
+    fn room(&self, state: &CoordinatorState, name: &str) -> Room {
         let entry = state.groups.get(name);
         let own = entry.map(|entry| entry.size).unwrap_or_default();
         let within = |factor: usize| {
@@ -314,7 +321,7 @@ impl Coordinator {
     /// The groups that have members.
     pub(in crate::server::kafka) async fn list(
         self: &Arc<Self>,
-    ) -> Result<BTreeMap<String, Listing>, Failure> {
+    ) -> Result<BTreeMap<String, GroupListing>, Failure> {
         let term = self.term().await?;
         let state = self.state_in(term)?;
         let groups = state.groups.iter().filter(|(_, entry)| entry.group.has_members());
@@ -403,7 +410,7 @@ impl Coordinator {
     }
 }
 
-impl Entry {
+impl CoordinatedGroup {
     fn measure(&mut self, all: &mut Size) {
         let n_bytes = self.group.memory_bytes();
         // Only a group that is stored already counts here. A new group may never be stored, and must not use up the

@@ -8,19 +8,19 @@ use crate::wire::kafka::writer::Writer;
 
 /// A topic. One that is deleted and created again has the same name, but another id.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::server::kafka) struct Topic {
+pub(in crate::server::kafka) struct SubscribedTopic {
     pub(in crate::server::kafka) name: Arc<str>,
     /// The id of its first partition's log.
     pub(in crate::server::kafka) id: LogId,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::server::kafka) struct Partition {
-    pub(in crate::server::kafka) topic: Arc<Topic>,
+pub(in crate::server::kafka) struct AssignedPartition {
+    pub(in crate::server::kafka) topic: Arc<SubscribedTopic>,
     pub(in crate::server::kafka) number: i32,
 }
 
-pub(in crate::server::kafka) type Partitions = BTreeSet<Partition>;
+pub(in crate::server::kafka) type Partitions = BTreeSet<AssignedPartition>;
 
 pub(in crate::server::kafka) type TopicNames = BTreeSet<String>;
 
@@ -44,22 +44,22 @@ impl TopicSource for Catalog {
     }
 }
 
-impl Topic {
-    pub(super) fn new(name: &str, id: LogId) -> Arc<Topic> {
-        Arc::new(Topic { name: name.into(), id })
+impl SubscribedTopic {
+    pub(super) fn new(name: &str, id: LogId) -> Arc<SubscribedTopic> {
+        Arc::new(SubscribedTopic { name: name.into(), id })
     }
 
-    pub(super) fn partition(self: &Arc<Topic>, number: i32) -> Partition {
-        Partition { topic: Arc::clone(self), number }
+    pub(super) fn partition(self: &Arc<SubscribedTopic>, number: i32) -> AssignedPartition {
+        AssignedPartition { topic: Arc::clone(self), number }
     }
 }
 
 /// Groups sorted partitions by their topics.
 pub(in crate::server::kafka) fn by_topic<'a>(
-    partitions: impl IntoIterator<Item = &'a Partition>,
-) -> Vec<(&'a Arc<Topic>, Vec<i32>)> {
-    let mut topics: Vec<(&Arc<Topic>, Vec<i32>)> = Vec::new();
-    for Partition { topic, number } in partitions {
+    partitions: impl IntoIterator<Item = &'a AssignedPartition>,
+) -> Vec<(&'a Arc<SubscribedTopic>, Vec<i32>)> {
+    let mut topics: Vec<(&Arc<SubscribedTopic>, Vec<i32>)> = Vec::new();
+    for AssignedPartition { topic, number } in partitions {
         match topics.last_mut() {
             Some((last, numbers)) if *last == topic => numbers.push(*number),
             _ => topics.push((topic, vec![*number])),

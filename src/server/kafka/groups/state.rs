@@ -63,7 +63,7 @@ impl Phase {
 pub(in crate::server::kafka) enum Reply {
     Joined(Joined),
     Assigned(Vec<u8>),
-    Progress(Progress),
+    Progress(HeartbeatProgress),
     /// All earlier changes of the group are stored.
     Stored,
     Rejected(ErrorCode),
@@ -83,7 +83,7 @@ pub(in crate::server::kafka) struct Joined {
 
 /// The response to a heartbeat of the consumer protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::server::kafka) struct Progress {
+pub(in crate::server::kafka) struct HeartbeatProgress {
     pub(in crate::server::kafka) epoch: i32,
     /// `None` if the member knows its assignment.
     pub(in crate::server::kafka) assignment: Option<Partitions>,

@@ -13,7 +13,7 @@ use super::scene::{DEFAULT, FAIL, HOUR, HOUR_US, Scene, backing_up, evicting, la
 use crate::bucket::Scope;
 use crate::log::Offset;
 use crate::service::bucket::served::Goal;
-use crate::service::bucket::writer::Writer;
+use crate::service::bucket::writer::BucketWriter;
 use crate::service::{BucketSettings, DiskUse, DiskWatch, Watermarks};
 use crate::text::time::now_us;
 
@@ -47,7 +47,7 @@ async fn append_burst(scene: &Scene, log: &str) {
 }
 
 /// Runs the early cycles that are due.
-async fn run_urgent(writer: &mut Writer<'_>) {
+async fn run_urgent(writer: &mut BucketWriter<'_>) {
     for _ in 0..10 {
         if !writer.is_urgent().await {
             return;

@@ -17,7 +17,7 @@ use crate::locks::Mutex;
 use crate::log::copies::bucket::{BucketCopy, Manifest, Root};
 use crate::log::{CursorUpdate, LogError, LogSettings, Offset, SettingsChange};
 use crate::service::bucket::served::Goal;
-use crate::service::bucket::writer::Writer;
+use crate::service::bucket::writer::BucketWriter;
 use crate::service::{
     BucketAction, BucketSettings, BucketStatus, LocalLogSetConfig, ServedBucket, ServiceError,
 };
@@ -173,8 +173,8 @@ impl Scene {
         (summary.lowest.0, summary.first_local.0)
     }
 
-    pub(super) fn writer(&self) -> Writer<'_> {
-        Writer::new(&self.logs, &self.served, 0)
+    pub(super) fn writer(&self) -> BucketWriter<'_> {
+        BucketWriter::new(&self.logs, &self.served, 0)
     }
 
     /// The status of the writer, which has to exist.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::producers::name;
 use super::scene::{FAIL, Scene, backing_up, large, numbers, stepping};
 use crate::bucket::Scope;
-use crate::log::copies::bucket::Key;
+use crate::log::copies::bucket::ObjectKey;
 use crate::log::{LogSettings, Offset};
 use crate::service::bucket::served::Goal;
 use crate::text::time::now_us;
@@ -47,7 +47,7 @@ async fn the_saved_state_of_a_takeover_has_nothing_of_a_failed_commit() {
     assert!(old.writer().run(None).await.unwrap().remains());
     let mut failed = old.client().manifest(old.root().await.current.id).await.unwrap();
     failed.id.random = !0;
-    old.client().put(Key::Manifest(failed.id), failed.encode().unwrap()).await.unwrap();
+    old.client().put(ObjectKey::Manifest(failed.id), failed.encode().unwrap()).await.unwrap();
     let new = old.restore_with(Scope::TakeOver, None).await;
     new.back_up().await;
     let restored = new.restore_with(Scope::All, Some(before_us)).await;
@@ -214,7 +214,7 @@ async fn a_rewritten_root_never_makes_a_state_of_an_unfinished_cut() {
         let scene = Scene::new(stepping()).await;
         scene.fill("a", 0..2).await;
         scene.back_up().await;
-        let state = Key::Manifest(scene.root().await.current.id).to_string();
+        let state = ObjectKey::Manifest(scene.root().await.current.id).to_string();
         let before_us = now_us();
         scene.fill("b", 0..12).await;
         assert!(scene.writer().run(None).await.unwrap().remains());

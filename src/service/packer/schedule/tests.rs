@@ -17,17 +17,17 @@ const COMPACT: Policy = Policy {
 const NO_HOLD: u64 = u64::MAX;
 
 /// The step for a log that ends at `next`, with a hold at `hold`.
-fn step(schedule: &Schedule, next: u64, hold: u64, now: Instant) -> Step {
+fn step(schedule: &Schedule, next: u64, hold: u64, now: Instant) -> PackerStep {
     step_in(schedule, Situation { next: Offset(next), lacks_space: false, now }, hold)
 }
 
-fn step_in(schedule: &Schedule, situation: Situation, hold: u64) -> Step {
+fn step_in(schedule: &Schedule, situation: Situation, hold: u64) -> PackerStep {
     let lower_limit = &mut |limit: Offset| Ok(limit.min(Offset(hold)));
     schedule.next_step(COMPACT, situation, lower_limit).expect("a step")
 }
 
-fn pass(limit: u64) -> Step {
-    Step::Pass { compact_before: Some(Offset(limit)) }
+fn pass(limit: u64) -> PackerStep {
+    PackerStep::Pass { compact_before: Some(Offset(limit)) }
 }
 
 /// A log with `dirty_bytes` from `clean_to` on, after a pass that was to compact it up to `limit`.
@@ -44,18 +44,18 @@ fn after_pass(limit: u64, clean_to: u64, dirty_bytes: u64, now: Instant) -> Sche
 fn compaction_waits_for_its_delay_and_then_for_bytes_or_the_maximum_lag() {
     let start = Instant::now();
     let mut schedule = Schedule::default();
-    assert_eq!(step(&schedule, 0, NO_HOLD, start), Step::Wait);
-    assert_eq!(step(&schedule, 5, NO_HOLD, start), Step::SealForCompaction);
+    assert_eq!(step(&schedule, 0, NO_HOLD, start), PackerStep::Wait);
+    assert_eq!(step(&schedule, 5, NO_HOLD, start), PackerStep::SealForCompaction);
     schedule.sealed(Offset(5), start);
-    assert_eq!(step(&schedule, 9, NO_HOLD, start), Step::Wait);
+    assert_eq!(step(&schedule, 9, NO_HOLD, start), PackerStep::Wait);
     let now = start + MINUTE;
     assert_eq!(step(&schedule, 9, NO_HOLD, now), pass(5));
     schedule.passed(Some(Offset(5)), Offset(5), &Packed::default(), now);
-    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), Step::Wait);
-    assert_eq!(step(&schedule, 9, NO_HOLD, now + HOUR), Step::SealForCompaction);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), PackerStep::Wait);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + HOUR), PackerStep::SealForCompaction);
     schedule.status.dirty_bytes = MIN_DIRTY_BYTES + 1;
-    assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::Wait);
-    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), Step::SealForCompaction);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now), PackerStep::Wait);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now + MINUTE), PackerStep::SealForCompaction);
 }
 
 #[test]
@@ -63,8 +63,8 @@ fn what_a_pass_had_to_leave_is_compacted_once_it_is_released() {
     let now = Instant::now();
     for dirty_bytes in [1000, 2 * MIN_DIRTY_BYTES] {
         let schedule = after_pass(100, 2, dirty_bytes, now);
-        assert_eq!(step(&schedule, 101, 2, now), Step::Wait);
-        assert_eq!(step(&schedule, 101, 10, now), Step::Wait);
+        assert_eq!(step(&schedule, 101, 2, now), PackerStep::Wait);
+        assert_eq!(step(&schedule, 101, 10, now), PackerStep::Wait);
         assert_eq!(step(&schedule, 101, 100, now), pass(100));
     }
 }
@@ -73,16 +73,16 @@ fn what_a_pass_had_to_leave_is_compacted_once_it_is_released() {
 fn a_large_log_is_compacted_once_a_quarter_of_its_new_records_is_released() {
     let now = Instant::now();
     let schedule = after_pass(100, 0, 2 * MIN_DIRTY_BYTES, now);
-    assert_eq!(step(&schedule, 100, 25, now), Step::Wait);
-    assert_eq!(step(&schedule, 100, 26, now), Step::SealForCompaction);
+    assert_eq!(step(&schedule, 100, 25, now), PackerStep::Wait);
+    assert_eq!(step(&schedule, 100, 26, now), PackerStep::SealForCompaction);
 }
 
 #[test]
 fn the_maximum_lag_stays_due_while_a_hold_keeps_all_new_records() {
     let now = Instant::now();
     let schedule = after_pass(5, 5, 1000, now);
-    assert_eq!(step(&schedule, 9, 5, now + HOUR), Step::Wait);
-    assert_eq!(step(&schedule, 9, 6, now + HOUR), Step::SealForCompaction);
+    assert_eq!(step(&schedule, 9, 5, now + HOUR), PackerStep::Wait);
+    assert_eq!(step(&schedule, 9, 6, now + HOUR), PackerStep::SealForCompaction);
 }
 
 #[test]
@@ -90,13 +90,13 @@ fn a_full_disk_makes_any_new_record_due_without_the_delay_unless_it_is_held() {
     let now = Instant::now();
     let full = Situation { next: Offset(9), lacks_space: true, now };
     let mut schedule = after_pass(5, 5, 1000, now);
-    assert_eq!(step_in(&schedule, full, 5), Step::Wait);
-    assert_eq!(step_in(&schedule, full, 6), Step::Wait);
+    assert_eq!(step_in(&schedule, full, 5), PackerStep::Wait);
+    assert_eq!(step_in(&schedule, full, 6), PackerStep::Wait);
     assert_eq!(
         step_in(&schedule, Situation { now: now + MINUTE, ..full }, 6),
-        Step::SealForCompaction
+        PackerStep::SealForCompaction
     );
-    assert_eq!(step_in(&schedule, full, NO_HOLD), Step::SealForCompaction);
+    assert_eq!(step_in(&schedule, full, NO_HOLD), PackerStep::SealForCompaction);
     schedule.sealed(Offset(9), now);
     assert_eq!(step_in(&schedule, full, NO_HOLD), pass(9));
 }
@@ -134,7 +134,7 @@ fn a_pass_that_did_not_fit_is_tried_again_with_a_new_seal_once_the_disk_is_full(
     schedule.sealed(Offset(7), now);
     schedule.failed(true, now);
     assert!(paused_after(&mut schedule, false) && !paused_after(&mut schedule, true));
-    assert_eq!(step(&schedule, 9, NO_HOLD, now), Step::SealForCompaction);
+    assert_eq!(step(&schedule, 9, NO_HOLD, now), PackerStep::SealForCompaction);
     schedule.failed(true, now);
     assert!(paused_after(&mut schedule, true) && !paused_after(&mut schedule, false));
 }
@@ -144,7 +144,8 @@ fn is_sealed(schedule: &mut Schedule, next: u64, now: Instant) -> bool {
     let policy = Policy { compress: true, compact: false, ..COMPACT };
     let situation = Situation { next: Offset(next), lacks_space: false, now };
     schedule.note_active_size(now);
-    schedule.next_step(policy, situation, &mut |limit| Ok(limit)).expect("a step") == Step::Seal
+    schedule.next_step(policy, situation, &mut |limit| Ok(limit)).expect("a step")
+        == PackerStep::Seal
 }
 
 #[test]

@@ -2,7 +2,9 @@
 
 use bytesize::ByteSize;
 
-use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
+use crate::log::copies::restore::{
+    ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap, VerifiedChunk,
+};
 use crate::log::{CatalogError, LogId, LogName, Offset, Successor};
 use crate::wire::v1;
 
@@ -136,7 +138,11 @@ impl v1::RestoreChunk {
             count: self.counted_bytes,
             is_compressed: self.compressed,
         };
-        Ok(RestoreStep::Append(LogName::new(&self.log)?, id, Chunk::new(head, self.frames.into())?))
+        Ok(RestoreStep::Append(
+            LogName::new(&self.log)?,
+            id,
+            VerifiedChunk::new(head, self.frames.into())?,
+        ))
     }
 }
 

@@ -10,7 +10,9 @@ use super::disk_call::Call;
 use super::memory_disk::End;
 use super::producers::{Server, batch, name, until};
 use super::transaction_disks::Stall;
-use crate::log::copies::restore::{Chunk, ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap};
+use crate::log::copies::restore::{
+    ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap, VerifiedChunk,
+};
 use crate::log::{LogEntry, LogId, LogSettings, Offset, Successor};
 use crate::service::{Batch, ServiceError};
 
@@ -34,7 +36,7 @@ async fn prepare() -> (Server, Swap) {
     let mut successors = Vec::new();
     for (RestoredLog { mut entry, offsets, .. }, id) in logs.into_iter().zip(ids) {
         entry.id = id;
-        let chunk = Chunk::new(ChunkHead::gap(offsets.clone()), Vec::new()).unwrap();
+        let chunk = VerifiedChunk::new(ChunkHead::gap(offsets.clone()), Vec::new()).unwrap();
         let step = RestoreStep::Append(entry.name.clone(), id, chunk);
         server.logs.backend.restore(step).await.unwrap();
         successors.push(Successor {

@@ -1,11 +1,11 @@
 //! Turns a record into the text that `read --decode` prints.
 
-use super::super::filter_args::Verdict;
+use super::super::filter_args::FilterVerdict;
 use super::notes::Notes;
 use super::registry::RegistrySchemas;
 use super::topic::TopicSchemas;
 use crate::cli::reporting::failure::Failure;
-use crate::decoding::{DecodeError, Decoded, FileSchema, Part, Side, Style};
+use crate::decoding::{DecodeError, Decoded, DecodedPart, FileSchema, Side, Style};
 use crate::locks::Mutex;
 use crate::log::{LogName, RecordRef};
 use crate::records::filter::RecordFilter;
@@ -41,7 +41,7 @@ impl Decoder {
         partition: Option<u32>,
         delimiter: u8,
         text: &mut Vec<u8>,
-    ) -> Result<Verdict, Failure> {
+    ) -> Result<FilterVerdict, Failure> {
         let decoded = Decoded { key: self.by_id(record, Side::Key)?, value: self.value(record)? };
         let record = DecodedRecord { stored: *record, decoded: &decoded };
         // A search notes these records, too, since their JSON might have matched.
@@ -64,32 +64,32 @@ impl Decoder {
     pub(in crate::cli::commands::read) fn judge(
         &self,
         record: &RecordRef<'_>,
-    ) -> Result<Verdict, Failure> {
+    ) -> Result<FilterVerdict, Failure> {
         if self.filter.is_none() {
-            return Ok(Verdict::MATCH);
+            return Ok(FilterVerdict::MATCH);
         }
         let decoded = Decoded { key: self.by_id(record, Side::Key)?, value: self.value(record)? };
         Ok(self.verdict(&DecodedRecord { stored: *record, decoded: &decoded }))
     }
 
-    fn verdict(&self, record: &DecodedRecord<'_>) -> Verdict {
-        self.filter.as_ref().map_or(Verdict::MATCH, |filter| Verdict {
+    fn verdict(&self, record: &DecodedRecord<'_>) -> FilterVerdict {
+        self.filter.as_ref().map_or(FilterVerdict::MATCH, |filter| FilterVerdict {
             is_match: record.matches(filter),
             is_undecoded: record.is_undecoded_for(filter),
         })
     }
 
-    fn by_id(&self, record: &RecordRef<'_>, side: Side) -> Result<Part, Failure> {
+    fn by_id(&self, record: &RecordRef<'_>, side: Side) -> Result<DecodedPart, Failure> {
         let framed = match framed(record, side) {
             Ok(Some(framed)) => framed,
-            Ok(None) => return Ok(Part::Plain),
-            Err(error) => return Ok(Part::Failed(error)),
+            Ok(None) => return Ok(DecodedPart::Plain),
+            Err(error) => return Ok(DecodedPart::Failed(error)),
         };
         if self.file_overrides_id
             && side == Side::Value
             && let Some(file) = &self.file
         {
-            return Ok(Part::despite_id(&framed, file, self.style));
+            return Ok(DecodedPart::despite_id(&framed, file, self.style));
         }
         match &mut *self.schemas.lock() {
             Schemas::Topic(topic) => topic.decode(&framed, self.style),
@@ -97,7 +97,7 @@ impl Decoder {
         }
     }
 
-    fn value(&self, record: &RecordRef<'_>) -> Result<Part, Failure> {
+    fn value(&self, record: &RecordRef<'_>) -> Result<DecodedPart, Failure> {
         let by_id = self.by_id(record, Side::Value)?;
         let Some(file) = &self.file else { return Ok(by_id) };
         // Unlike a prefix, a header isn't there by chance. So the file only stands in for a schema that is lacking.
@@ -106,7 +106,7 @@ impl Decoder {
         {
             let lacks_schema = by_id.error().is_some_and(DecodeError::is_of_schema);
             return Ok(if lacks_schema {
-                Part::despite_id(&framed, file, self.style)
+                DecodedPart::despite_id(&framed, file, self.style)
             } else {
                 by_id
             });
@@ -114,7 +114,7 @@ impl Decoder {
         if is_value_null(record) {
             return Ok(by_id);
         }
-        Ok(Part::with_file(record.value, file, by_id, self.style))
+        Ok(DecodedPart::with_file(record.value, file, by_id, self.style))
     }
 
     /// Lets the notes name the decoder's log, since the command has several.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::counted;
-use crate::decoding::{Caveat, DecodeError, Framed, Part, Side};
+use crate::decoding::{Caveat, DecodeError, DecodedPart, Framed, Side};
 use crate::log::{LogName, Offset};
 use crate::text::decoded_record::DecodedRecord;
 
@@ -70,7 +70,7 @@ impl Notes {
         }
     }
 
-    fn note(&mut self, part: &Part, side: Side, place: &str) {
+    fn note(&mut self, part: &DecodedPart, side: Side, place: &str) {
         let Some(error) = part.error() else { return };
         let scope = match error {
             _ if error.is_of_schema() => ", like all with its id",

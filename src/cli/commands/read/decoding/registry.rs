@@ -12,7 +12,7 @@ use crate::cli::reporting::failure::Failure;
 use crate::cli::system::blocking_client::runtime;
 use crate::client::schema_registry::{RegistryError, SchemaRegistry};
 use crate::decoding::{
-    Definition, Framed, MAX_REFERENCES, Part, Relation, SchemaId, SchemaIndex, Side, Style,
+    DecodedPart, Definition, Framed, MAX_REFERENCES, Relation, SchemaId, SchemaIndex, Side, Style,
     Subjects,
 };
 use crate::error::StableCode;
@@ -51,7 +51,11 @@ impl RegistrySchemas {
         })
     }
 
-    pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
+    pub(super) fn decode(
+        &mut self,
+        framed: &Framed<'_>,
+        style: Style,
+    ) -> Result<DecodedPart, Failure> {
         let (mut found, if_unknown) = match self.look_up(framed).map_err(|it| self.failure(&it))? {
             Some(true) => (self.index.find(framed, &self.subjects), &*self.if_unknown),
             Some(false) => (None, &*self.if_unknown),
@@ -62,7 +66,7 @@ impl RegistrySchemas {
             let relation = self.relations.get(&(framed.id, framed.side));
             found.relation = relation.copied().unwrap_or(Relation::Foreign);
         }
-        Ok(Part::with_id(framed, found, if_unknown, style))
+        Ok(DecodedPart::with_id(framed, found, if_unknown, style))
     }
 
     /// Fetches the schema if that is needed. Returns whether the registry has it, or `None` if it may not be asked now.

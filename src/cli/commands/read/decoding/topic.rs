@@ -9,7 +9,7 @@ use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::stop::Stop;
 use crate::cli::target::{ScanRequest, Target};
-use crate::decoding::{Found, Framed, Part, SchemaId, SchemaIndex, Style, Subjects};
+use crate::decoding::{DecodedPart, FoundSchema, Framed, SchemaId, SchemaIndex, Style, Subjects};
 use crate::error::StableCode;
 use crate::log::{LogEntry, LogId, LogName, Offset};
 
@@ -55,13 +55,17 @@ impl TopicSchemas {
         }
     }
 
-    pub(super) fn decode(&mut self, framed: &Framed<'_>, style: Style) -> Result<Part, Failure> {
+    pub(super) fn decode(
+        &mut self,
+        framed: &Framed<'_>,
+        style: Style,
+    ) -> Result<DecodedPart, Failure> {
         let found = self.find(framed)?;
-        Ok(Part::with_id(framed, found, &self.if_unknown, style))
+        Ok(DecodedPart::with_id(framed, found, &self.if_unknown, style))
     }
 
     /// The schema that a key or a value names, if the topic has it.
-    pub(super) fn find(&mut self, framed: &Framed<'_>) -> Result<Option<Found>, Failure> {
+    pub(super) fn find(&mut self, framed: &Framed<'_>) -> Result<Option<FoundSchema>, Failure> {
         let mut found = self.index.find(framed, &self.subjects);
         if found.is_none() && self.admit_read(framed) {
             self.if_unknown = self.source.load(&mut self.index)?;

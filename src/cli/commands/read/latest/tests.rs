@@ -53,10 +53,11 @@ fn live_keys(root: &Path, log: &LogName, meanwhile: &dyn Fn()) -> Result<String,
     let render = |record: &RecordRef<'_>, text: &mut Vec<u8>| {
         first.call_once(meanwhile);
         text.extend(record.key.unwrap());
-        Ok(Verdict::MATCH)
+        Ok(FilterVerdict::MATCH)
     };
     let args = Read::parse_from(["read", "--latest"]).args;
-    let source = Source::new(&args, &context, Target::directory(root), Stop::default(), Vec::new());
+    let source =
+        ReadSource::new(&args, &context, Target::directory(root), Stop::default(), Vec::new());
     let mut latest = Latest::new(&source);
     latest.scan(&source.target.logs(Some(log))?[0], &render)?;
     let mut out = Vec::new();

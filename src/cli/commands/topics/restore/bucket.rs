@@ -61,19 +61,19 @@ fn parse_time(text: &str) -> Result<Time, String> {
 }
 
 /// A saved state of a bucket, which has all the requested topics.
-pub(super) struct State {
+pub(super) struct ChosenBucketState {
     restore: Restore,
     url: String,
     runtime: Runtime,
 }
 
-impl State {
+impl ChosenBucketState {
     pub(super) fn choose(
         args: &BucketArgs,
         url: &str,
         topics: &[LogName],
         context: &Context,
-    ) -> Result<State, Failure> {
+    ) -> Result<ChosenBucketState, Failure> {
         let bucket = args.credentials.open_patiently(url)?;
         let runtime = runtime()?;
         let at = match args.at {
@@ -105,7 +105,7 @@ impl State {
             }
             failure => failure,
         })?;
-        let state = State { restore, url: bucket.url.clone(), runtime };
+        let state = ChosenBucketState { restore, url: bucket.url.clone(), runtime };
 
         let is_missing =
             |topic: &&LogName| state.restore.logs.iter().all(|log| log.name != **topic);

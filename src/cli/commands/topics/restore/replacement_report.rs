@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::report::{Report, describe_topic, print_settings};
 use super::schema_imports;
-use crate::backup::restore::{MissingSchema, Replacement, Topic};
+use crate::backup::restore::{MissingSchema, ReplacedTopic, Replacement};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::place::Place;
@@ -71,7 +71,7 @@ pub(super) fn print(
 
 /// Why a topic stays as it is, unless it has all records of the backup. The text follows the topic's name.
 fn describe_incomplete(
-    topic: &Topic<'_>,
+    topic: &ReplacedTopic<'_>,
     report: &Report<'_>,
     missing: &[MissingSchema],
 ) -> Option<String> {
@@ -138,7 +138,7 @@ pub(super) fn warn(run: &Replacement<'_>) {
     }
 }
 
-fn warn_of_partitions(topic: &Topic<'_>) {
+fn warn_of_partitions(topic: &ReplacedTopic<'_>) {
     let n_before = topic.live.len();
     let n_after = topic.sent().len();
     if n_before > 0 && n_before != n_after {
@@ -151,7 +151,7 @@ fn warn_of_partitions(topic: &Topic<'_>) {
     }
 }
 
-fn warn_of_missing(topic: &Topic<'_>) {
+fn warn_of_missing(topic: &ReplacedTopic<'_>) {
     if topic.has_deleted_files {
         tracing::warn!(
             "{}: the live topic has some records only in a deleted file that its server keeps open, so it has to be \
@@ -186,7 +186,7 @@ fn warn_of_missing(topic: &Topic<'_>) {
     }
 }
 
-fn describe(topic: &Topic<'_>) -> String {
+fn describe(topic: &ReplacedTopic<'_>) -> String {
     let logs = topic.sent();
     let n_live = logs.iter().map(|sent| sent.n_newer).sum::<u64>();
     let n_records = logs.iter().map(|sent| sent.tally.n_records).sum::<u64>();
@@ -199,7 +199,7 @@ fn describe(topic: &Topic<'_>) -> String {
     )
 }
 
-fn to_json(topic: &Topic<'_>, groups: &[GroupSummary]) -> Value {
+fn to_json(topic: &ReplacedTopic<'_>, groups: &[GroupSummary]) -> Value {
     let entries = topic.merged(groups);
     let cursors = entries.iter().flat_map(|log| log.cursors().map(move |cursor| (log, cursor)));
     let groups = entries.iter().flat_map(LogEntry::cursors).filter(|it| it.is_group);
@@ -222,14 +222,14 @@ fn to_json(topic: &Topic<'_>, groups: &[GroupSummary]) -> Value {
 }
 
 /// The offset that a cursor has in the live partition of the same number as this new log.
-fn live_offset(topic: &Topic<'_>, log: &LogEntry, cursor: &str) -> Option<u64> {
+fn live_offset(topic: &ReplacedTopic<'_>, log: &LogEntry, cursor: &str) -> Option<u64> {
     let live = topic.live.get(log.name.partition_number() as usize)?;
     Some(live.listed.cursor(cursor)?.offset.0)
 }
 
 /// Prints a line for each group and cursor, with its live and its new offsets.
 fn print_cursors(
-    topic: &Topic<'_>,
+    topic: &ReplacedTopic<'_>,
     groups: &[GroupSummary],
     out: &mut impl Write,
 ) -> io::Result<()> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::log::copies::bucket::testing::{TIME_US, frames, golden, pack, pack_of_frames};
 use crate::log::copies::bucket::{
-    BucketCopy, Committed, Increment, Key, Manifest, ManifestLog, Root, StoredIncrement,
+    BucketCopy, Committed, Increment, Manifest, ManifestLog, ObjectKey, Root, StoredIncrement,
     StoredPack, Unpacked,
 };
 use crate::log::format::item;
@@ -18,7 +18,7 @@ use crate::log::{Catalog, Frames, LogError, LogId, LogName, LogSettings, ObjectI
 const URL: &str = "s3://backups/prod";
 const ID: ObjectId = ObjectId { cycle: 7, random: 0xabc };
 const ORDERS: LogId = LogId(0xA1);
-const KEYS: [Key; 3] = [Key::Root, Key::Manifest(ID), Key::Increment(ID)];
+const KEYS: [ObjectKey; 3] = [ObjectKey::Root, ObjectKey::Manifest(ID), ObjectKey::Increment(ID)];
 
 fn root() -> Root {
     let committed = |cycle, random, cut_us, saved_us| Committed {
@@ -78,7 +78,7 @@ fn manifest() -> Manifest {
     catalog.put_numbers(&name, numbers.clone());
     let behind =
         ManifestLog { copy: BucketCopy::at(Offset(9)), is_behind: true, ..ManifestLog::default() };
-    let n_bytes = golden(Key::Increment(ID)).len() as u64;
+    let n_bytes = golden(ObjectKey::Increment(ID)).len() as u64;
     Manifest {
         id: ID,
         catalog: Some(Arc::new(catalog)),
@@ -88,16 +88,16 @@ fn manifest() -> Manifest {
     }
 }
 
-fn decode(key: Key, bytes: &[u8]) -> Result<(), LogError> {
+fn decode(key: ObjectKey, bytes: &[u8]) -> Result<(), LogError> {
     match key {
-        Key::Root => Root::decode(URL, bytes).map(drop),
-        Key::Manifest(id) => Manifest::decode(URL, id, bytes).map(drop),
-        Key::Increment(id) => Increment::decode(URL, id, bytes).map(drop),
-        Key::Pack { .. } => unreachable!("a pack has no items"),
+        ObjectKey::Root => Root::decode(URL, bytes).map(drop),
+        ObjectKey::Manifest(id) => Manifest::decode(URL, id, bytes).map(drop),
+        ObjectKey::Increment(id) => Increment::decode(URL, id, bytes).map(drop),
+        ObjectKey::Pack { .. } => unreachable!("a pack has no items"),
     }
 }
 
-fn is_damaged(key: Key, bytes: &[u8]) -> bool {
+fn is_damaged(key: ObjectKey, bytes: &[u8]) -> bool {
     matches!(decode(key, bytes), Err(LogError::BucketDamaged { path, .. }) if path == key.path(URL))
 }
 
@@ -135,20 +135,20 @@ fn with_unknown_field(message: &[u8], path: &[u8]) -> Vec<u8> {
 
 #[test]
 fn a_root_is_written_and_read_as_ever() {
-    assert_eq!(root().encode().unwrap(), golden(Key::Root));
-    assert_eq!(Root::decode(URL, &golden(Key::Root)).unwrap(), root());
+    assert_eq!(root().encode().unwrap(), golden(ObjectKey::Root));
+    assert_eq!(Root::decode(URL, &golden(ObjectKey::Root)).unwrap(), root());
 }
 
 #[test]
 fn a_manifest_is_written_and_read_as_ever() {
-    let bytes = golden(Key::Manifest(ID));
+    let bytes = golden(ObjectKey::Manifest(ID));
     assert_eq!(manifest().encode().unwrap(), bytes);
     assert_eq!(Manifest::decode(URL, ID, &bytes).unwrap(), manifest());
 }
 
 #[test]
 fn an_increment_is_written_and_read_as_ever() {
-    let bytes = golden(Key::Increment(ID));
+    let bytes = golden(ObjectKey::Increment(ID));
     assert_eq!(increment().encode(ID).unwrap(), bytes);
     assert_eq!(Increment::decode(URL, ID, &bytes).unwrap(), increment());
 }
@@ -163,7 +163,7 @@ fn packs_are_written_and_named_as_ever() {
 #[test]
 fn a_manifest_lists_each_object_that_it_needs_with_its_size() {
     let [(old, _), (new, _)] = packs();
-    let needed = [old.key(ORDERS), new.key(ORDERS), Key::Increment(ID)];
+    let needed = [old.key(ORDERS), new.key(ORDERS), ObjectKey::Increment(ID)];
     let needed = needed.map(|key| (key, golden(key).len() as u64));
     assert_eq!(Vec::from_iter(manifest().objects()), needed);
 }
@@ -196,8 +196,11 @@ fn an_object_that_is_cut_short_or_continued_is_damaged() {
 #[test]
 fn an_object_under_another_name_is_damaged() {
     let others = [ObjectId { cycle: 8, ..ID }, ObjectId { random: 1, ..ID }];
-    let names =
-        [KEYS.to_vec(), others.map(Key::Manifest).into(), others.map(Key::Increment).into()];
+    let names = [
+        KEYS.to_vec(),
+        others.map(ObjectKey::Manifest).into(),
+        others.map(ObjectKey::Increment).into(),
+    ];
     for key in KEYS {
         for name in names.concat() {
             assert_eq!(is_damaged(name, &golden(key)), name != key, "{key} as {name}");
@@ -209,7 +212,7 @@ fn an_object_under_another_name_is_damaged() {
 fn an_unknown_field_in_any_message_means_newer() {
     let [root, manifest, increment] = KEYS;
     // Each row has an object, one of its items, and the paths to messages in that item.
-    let places: [(Key, usize, &[&[u8]]); 5] = [
+    let places: [(ObjectKey, usize, &[&[u8]]); 5] = [
         (root, 0, &[&[], &[3], &[4]]),
         (manifest, 0, &[&[], &[3], &[6]]),
         (manifest, 1, &[&[]]),
@@ -231,7 +234,7 @@ fn an_unknown_field_in_any_message_means_newer() {
 
 #[test]
 fn an_unknown_field_in_the_outcomes_of_a_manifest_means_newer() {
-    let bytes = golden(Key::Manifest(ID));
+    let bytes = golden(ObjectKey::Manifest(ID));
     let (messages, _) = items(&bytes);
     let outcomes = manifest().logs[&ORDERS].outcomes.as_ref().unwrap().encode().unwrap();
     let mut newer = MessageWriter::default();
@@ -240,7 +243,7 @@ fn an_unknown_field_in_the_outcomes_of_a_manifest_means_newer() {
     let before = &messages[3][..messages[3].len() - outcomes.len() - 2];
     let last = [before, &newer.into_bytes()].concat();
     let bytes = [messages[0], messages[1], messages[2], &last].map(as_item).concat();
-    let decoded = decode(Key::Manifest(ID), &bytes);
+    let decoded = decode(ObjectKey::Manifest(ID), &bytes);
     assert!(matches!(decoded, Err(LogError::NewerFormat { .. })), "{decoded:?}");
 }
 

@@ -1,24 +1,24 @@
 //! The names of objects. The sweep deletes only names that parse, so no other spelling may.
 
-use crate::log::copies::bucket::Key;
+use crate::log::copies::bucket::ObjectKey;
 use crate::log::{LogId, ObjectId, Offset};
 
 #[test]
 fn each_kind_of_object_has_one_name() {
     let id = ObjectId { cycle: 7, random: 0xabc };
     let names = [
-        (Key::Root, "root", None),
-        (Key::Manifest(id), "manifests/7-0000000000000abc", Some(7)),
-        (Key::Increment(id), "increments/7-0000000000000abc", Some(7)),
+        (ObjectKey::Root, "root", None),
+        (ObjectKey::Manifest(id), "manifests/7-0000000000000abc", Some(7)),
+        (ObjectKey::Increment(id), "increments/7-0000000000000abc", Some(7)),
         (
-            Key::Pack { log: LogId(0xA1), base: Offset(300), id },
+            ObjectKey::Pack { log: LogId(0xA1), base: Offset(300), id },
             "logs/00000000000000a1/300-7-0000000000000abc.store",
             Some(7),
         ),
     ];
     for (key, name, cycle) in names {
         assert_eq!(key.to_string(), name);
-        assert_eq!(Key::parse(name), Some(key));
+        assert_eq!(ObjectKey::parse(name), Some(key));
         assert_eq!(key.cycle(), cycle);
     }
 }
@@ -26,9 +26,9 @@ fn each_kind_of_object_has_one_name() {
 #[test]
 fn the_longest_name_has_86_bytes() {
     let id = ObjectId { cycle: u64::MAX, random: u64::MAX };
-    let key = Key::Pack { log: LogId(u64::MAX), base: Offset(u64::MAX), id };
+    let key = ObjectKey::Pack { log: LogId(u64::MAX), base: Offset(u64::MAX), id };
     assert_eq!(key.to_string().len(), 86);
-    assert_eq!(Key::parse(&key.to_string()), Some(key));
+    assert_eq!(ObjectKey::parse(&key.to_string()), Some(key));
 }
 
 #[test]
@@ -54,6 +54,6 @@ fn any_other_spelling_is_foreign() {
         "logs/00000000000000a1/300.store",
     ];
     for name in names {
-        assert_eq!(Key::parse(name), None, "{name}");
+        assert_eq!(ObjectKey::parse(name), None, "{name}");
     }
 }

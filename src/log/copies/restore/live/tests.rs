@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::*;
-use crate::log::copies::restore::Chunk;
+use crate::log::copies::restore::VerifiedChunk;
 use crate::log::copies::restore::chunk::UNSYNCED;
 use crate::log::format::frame::Stamp;
 use crate::log::format::record::NewRecord;
@@ -19,7 +19,8 @@ fn part(range: Range<u64>, offsets: &[u64], value: &[u8]) -> Part {
 }
 
 fn offsets(merged: &Merged) -> Vec<u64> {
-    Chunk::new(merged.head, merged.frames.clone()).expect("a server would accept the chunk");
+    VerifiedChunk::new(merged.head, merged.frames.clone())
+        .expect("a server would accept the chunk");
     records(&merged.frames).map(|(record, _)| record.offset.0).collect()
 }
 

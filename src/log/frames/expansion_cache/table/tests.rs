@@ -25,13 +25,14 @@ impl Readers {
         let log = OsString::from(log.to_string());
         let first = offset - offset % BATCH_OFFSETS;
         let end = first + BATCH_OFFSETS;
-        let key = Key { offsets: Offset(first)..Offset(end), n_bytes: 1, checksum: 1 };
+        let key = ExpansionKey { offsets: Offset(first)..Offset(end), n_bytes: 1, checksum: 1 };
         if let Some(slices) = self.table.get(&log, &key, Offset(offset), self.now) {
             return assert_eq!(slices[0].offsets.start, Offset(offset));
         }
         let slices = Vec::from_iter((first..end).map(slice));
         self.table.insert(&log, &key, Offset(offset), &slices, self.now);
-        let held_bytes: usize = self.table.logs.values().flatten().map(Entry::memory_bytes).sum();
+        let held_bytes: usize =
+            self.table.logs.values().flatten().map(CachedExpansion::memory_bytes).sum();
         assert_eq!(held_bytes, self.table.n_bytes);
         assert!(held_bytes <= self.table.max_bytes);
     }

@@ -10,8 +10,8 @@ fn producer(id: u64, epoch: u16, sequence: u64) -> Claim {
     Claim::of(ProducerStamp { id, epoch, sequence: sequence as u32 })
 }
 
-const fn content(n_records: u32) -> Content {
-    Content { n_records, checksum: 7 }
+const fn content(n_records: u32) -> BatchContent {
+    BatchContent { n_records, checksum: 7 }
 }
 
 fn code(table: &ProducerTable, producer: Claim) -> Result<Decision, &'static str> {
@@ -198,7 +198,7 @@ fn the_newest_keys_are_found_while_their_numbers_wrap_around() {
     for newest in 0..200_u64 {
         let oldest = newest.saturating_sub(15);
         ring.pop_before(Offset(oldest));
-        ring.push(id(newest), Content::default(), Offset(newest));
+        ring.push(id(newest), BatchContent::default(), Offset(newest));
         for number in 0..200 {
             let expected = (oldest..=newest).contains(&number).then_some(Offset(number));
             assert_eq!(ring.get(&id(number)).map(|batch| batch.first_offset), expected);

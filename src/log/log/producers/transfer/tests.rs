@@ -4,7 +4,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::log::format::producer::ProducerStamp;
-use crate::log::log::producers::batch::{Content, ProducerBatch};
+use crate::log::log::producers::batch::{BatchContent, ProducerBatch};
 use crate::log::types::Offset;
 use crate::log::{Append, LogConfig, NewRecord};
 
@@ -18,7 +18,7 @@ fn log_of(n_records: usize, dir: &TempDir) -> Log {
 fn table_to(end: u64) -> SavedTable {
     let batch = |first: u64| ProducerBatch {
         stamp: ProducerStamp { id: [first as u8; 16], epoch: 0, sequence: 0 },
-        content: Content { n_records: 2, checksum: 0 },
+        content: BatchContent { n_records: 2, checksum: 0 },
         first_offset: Offset(first),
     };
     let batches = (0..end).step_by(2).map(batch).collect();

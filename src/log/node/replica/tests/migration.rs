@@ -7,7 +7,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::node::{self, IDS, apply_all, for_each_end};
 use super::random::Random;
 use crate::log::node::replica::Replica;
-use crate::log::node::wal::{Boundary, Control, Entry, EntryId, MemberLog, Payload, Vote};
+use crate::log::node::wal::{Boundary, Control, EntryId, MemberLog, NewEntry, Payload, Vote};
 use crate::log::{
     Append, CursorUpdate, Log, LogConfig, LogError, LogId, LogName, LogSet, LogSettings, NewRecord,
     Offset, SyncPolicy,
@@ -26,7 +26,7 @@ fn append(old: &MemberLog, term: u64, control: Option<Control>, expected: Option
     let records = &[NewRecord::new(value.as_bytes()); 2];
     let batch = Payload::Batch { records, expected_offset: expected.map(Offset) };
     let id = EntryId { index: old.last().map_or(0, |last| last.index + 1), term };
-    old.append(&[Entry { id, payload: control.map_or(batch, Payload::Control) }]).unwrap();
+    old.append(&[NewEntry { id, payload: control.map_or(batch, Payload::Control) }]).unwrap();
 }
 
 /// A killed node with each kind of entry before and after its commit index. Its newest ones are not synced.

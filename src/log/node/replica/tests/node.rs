@@ -8,7 +8,7 @@ use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use crate::log::for_tests::verify_on;
 use crate::log::node::replica::{EntryKind, Replica, ReplicaConfig, WalEntry, compress_round};
-use crate::log::node::wal::{Boundary, Entry, EntryId, Payload, StoredPayload};
+use crate::log::node::wal::{Boundary, EntryId, NewEntry, Payload, StoredPayload};
 use crate::log::{LogConfig, LogError, Verdict};
 
 pub(super) const IDS: (u64, u64) = (7, 70);
@@ -48,7 +48,7 @@ pub(super) fn receive_round(replica: &Replica, bytes: &[u8]) -> Result<(), LogEr
     let records = &[WalEntry { kind: EntryKind::Round, bytes }.to_record()];
     let payload = Payload::Batch { records, expected_offset: None };
     let id = EntryId { index: index as u64, term: 1 };
-    replica.wal().append(&[Entry { id, payload }]).map(drop)
+    replica.wal().append(&[NewEntry { id, payload }]).map(drop)
 }
 
 /// Commits and applies all that the WAL has.

@@ -10,7 +10,9 @@ use super::node::{self, IDS, apply_all, follow, for_each_end, n_entries};
 use super::random::Random;
 use super::snapshots;
 use crate::log::format::producer::ProducerStamp;
-use crate::log::log::producers::{Claim, Content, Decision, IDLE_TIME, KEY_EPOCH, ProducerTable};
+use crate::log::log::producers::{
+    BatchContent, Claim, Decision, IDLE_TIME, KEY_EPOCH, ProducerTable,
+};
 use crate::log::node::replica::{Command, LogCopy, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
 use crate::log::system::simulated::disk_call::Call;
@@ -59,7 +61,7 @@ fn retry(replica: &Replica, number: u64) -> Option<Decision> {
     replica.rebuild_producers(&log, &mut table).unwrap();
     let claim = Claim { not_before: Some(Offset(number)), ..Claim::of(key(number)) };
     let value = value_at(LOG, number);
-    let content = Content::of([NewRecord::new(value.as_bytes())].into_iter());
+    let content = BatchContent::of([NewRecord::new(value.as_bytes())].into_iter());
     table.decide(&claim, content, next).ok().map(Option::unwrap)
 }
 

@@ -9,11 +9,11 @@ use crate::log::{BatchCodec, LogId, Offset, StoredFeature};
 use crate::server::kafka::call::Call;
 use crate::server::kafka::compressions::Compressions;
 use crate::server::kafka::partition_read::{
-    Bounds, Fetched, Found, PartitionRead, StoredBatchRule,
+    Fetched, Found, PartitionRead, ReportedBounds, StoredBatchRule,
 };
 use crate::server::kafka::watched::WatchedLog;
 use crate::service::blocking::spawn_blocking;
-use crate::service::{Arrival, LogHandle, ServiceError};
+use crate::service::{LogHandle, PendingDownload, ServiceError};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::fetched::{BatchOptions, abort_marker};
 use crate::wire::kafka::request::{Fetch, FetchPartition};
@@ -21,7 +21,7 @@ use crate::wire::kafka::request::{Fetch, FetchPartition};
 /// The most bytes of batches in a response, unless its only record is longer.
 const MAX_BYTES: usize = 4 << 20;
 
-pub(super) struct Partition {
+pub(super) struct AttemptedPartition {
     /// The index of its topic in the request.
     pub(super) topic: usize,
     /// The partition's index among all partitions of the request, and so of the response.
@@ -32,7 +32,7 @@ pub(super) struct Partition {
     pub(super) swap_end: Offset,
 }
 
-impl Partition {
+impl AttemptedPartition {
     /// Where a read that is to begin at `offset` begins, if the log starts at `log_start`. No read passes over
     /// oldest segments that are lost, until that loss is accepted.
     fn continued(&self, offset: Offset, log_start: Offset) -> Offset {
@@ -48,18 +48,18 @@ impl Partition {
 /// The next read of an attempt.
 struct PlannedRead {
     read: PartitionRead,
-    /// The consumer's position. The read may begin later; see [`Partition::continued`].
+    /// The consumer's position. The read may begin later; see [`AttemptedPartition::continued`].
     position: Offset,
     /// The index of the watched log.
     number: usize,
-    bounds: Bounds,
+    bounds: ReportedBounds,
     /// False if the records of other partitions leave less room than the consumer has allowed for this one.
     has_all_room: bool,
 }
 
 /// One attempt at a response. If it has too few records, it is dropped and the partitions are read again later.
-pub(super) struct Attempt {
-    partitions: Arc<[Partition]>,
+pub(super) struct FetchAttempt {
+    partitions: Arc<[AttemptedPartition]>,
     /// For each topic of the request: the codec of its batches, or why it can't be read.
     topics: Vec<Result<Option<BatchCodec>, Failure>>,
     /// Whether any log may have uncompressed batches. If none has, looking for them would only cost reads.
@@ -85,7 +85,7 @@ pub(super) struct Attempt {
     /// What the fetch can wait for: the index of each watched log, and the offset of the next record to read from it.
     pub(super) awaited: Vec<(usize, Offset)>,
     /// The downloads of evicted records, for which the fetch can wait, too.
-    pub(super) downloads: Vec<Arrival>,
+    pub(super) downloads: Vec<PendingDownload>,
     /// The logs that have had their turn, and those whose records were left out for the sake of other partitions.
     pub(super) served: Vec<LogId>,
     pub(super) passed_over: Vec<LogId>,
@@ -94,21 +94,21 @@ pub(super) struct Attempt {
     pub(super) compressions: Compressions,
 }
 
-impl Attempt {
+impl FetchAttempt {
     /// `batch_bytes` is the part of the consumer's limit that the batches may take.
     pub(super) fn new(
         call: &Call<'_>,
         fetch: &Fetch,
         batch_bytes: usize,
         topics: Vec<Result<Option<BatchCodec>, Failure>>,
-        partitions: &Arc<[Partition]>,
-    ) -> Attempt {
+        partitions: &Arc<[AttemptedPartition]>,
+    ) -> FetchAttempt {
         let broker = call.broker;
         let requested_bytes = fetch.max_bytes.max(0) as usize;
         let is_final = topics.is_empty();
         let catalog = call.set.backend.cached_catalog();
 
-        Attempt {
+        FetchAttempt {
             partitions: Arc::clone(partitions),
             topics,
             has_uncompressed_batches: catalog
@@ -139,7 +139,7 @@ impl Attempt {
 
     /// Reads all partitions. Switching to a thread that may block costs more than a short read, so the attempt stays
     /// on that thread until a partition needs the bucket or a peer.
-    pub(super) async fn read_all(mut self) -> Result<Attempt, ServiceError> {
+    pub(super) async fn read_all(mut self) -> Result<FetchAttempt, ServiceError> {
         while let Some(first) = self.next_read() {
             let (caller, _is_waiting) = oneshot::channel();
             let ended = spawn_blocking(move || (self.read_local(first, &caller), self)).await;
@@ -194,14 +194,17 @@ impl Attempt {
 
     /// Plans the read of a partition. Adds an empty result instead if the response is full, or if the consumer is
     /// between the stable offset and the end of the log.
-    fn plan_or_skip(&mut self, partition: &Partition) -> Result<Option<PlannedRead>, Failure> {
+    fn plan_or_skip(
+        &mut self,
+        partition: &AttemptedPartition,
+    ) -> Result<Option<PlannedRead>, Failure> {
         let request = &partition.request;
         let (number, log) = partition.log.as_ref().map_err(Failure::clone)?;
         let codec = self.topics[partition.topic].clone()?;
         let from = Offset(u64::try_from(request.offset).map_err(|_| code::OFFSET_OUT_OF_RANGE)?);
         // These bounds are taken before the records, so that a record which arrives meanwhile doesn't seem to have been
         // left out by a limit.
-        let bounds = Bounds::of(log);
+        let bounds = ReportedBounds::of(log);
         let is_at_end = (bounds.stable..=bounds.end).contains(&from);
         if is_at_end || self.is_full {
             if !is_at_end {
@@ -241,7 +244,7 @@ impl Attempt {
             self.passed_over.push(log.id);
         }
         // These bounds are taken after the records, so that no record is past the reported stable offset.
-        let bounds = Bounds::of(&log);
+        let bounds = ReportedBounds::of(&log);
         self.awaited.push((planned.number, fetched.next.min(bounds.stable)));
         self.add_result(Ok((bounds, fetched)));
     }

@@ -20,7 +20,7 @@ use super::{ConsumerGroup, Waiting, raise};
 use crate::log::{CONSUMER, ClassicSubscription, NumbersByTopic, decode_assignment};
 use crate::server::kafka::groups::member::{Member, MemberMetadata};
 use crate::server::kafka::groups::partitions::{
-    Partitions, Topic, TopicNames, TopicSource, encode_assignment,
+    Partitions, SubscribedTopic, TopicNames, TopicSource, encode_assignment,
 };
 use crate::server::kafka::groups::state::{Group, Joined, Joiner, Phase, Reply, Room};
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
@@ -67,7 +67,7 @@ impl Consumer {
 fn resolve(topics: &NumbersByTopic<'_>, source: &impl TopicSource) -> Partitions {
     let mut partitions = Partitions::new();
     for (name, numbers) in topics {
-        let topic = Topic::new(name, source.topic_id(name).unwrap_or_default());
+        let topic = SubscribedTopic::new(name, source.topic_id(name).unwrap_or_default());
         partitions.extend(numbers.iter().map(|number| topic.partition(number.cast_signed())));
     }
     partitions

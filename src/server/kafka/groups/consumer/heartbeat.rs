@@ -10,8 +10,8 @@ use super::member::{Answer, Consumer, Subscription};
 use super::{ConsumerGroup, KnownTopics, Waiting, raise};
 use crate::log::LogId;
 use crate::server::kafka::groups::member::MemberMetadata;
-use crate::server::kafka::groups::partitions::{Partition, Partitions, TopicNames};
-use crate::server::kafka::groups::state::{Progress, Reply, Room};
+use crate::server::kafka::groups::partitions::{AssignedPartition, Partitions, TopicNames};
+use crate::server::kafka::groups::state::{HeartbeatProgress, Reply, Room};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{ConsumerHeartbeat, MemberId};
 
@@ -93,8 +93,12 @@ impl<T> ConsumerGroup<T> {
             1.. => self.update_consumer(heartbeat, room, now)?,
             epoch => {
                 self.stop_consumer(&id, epoch, now);
-                let progress =
-                    Progress { epoch, assignment: None, has_target: true, missed_topic: None };
+                let progress = HeartbeatProgress {
+                    epoch,
+                    assignment: None,
+                    has_target: true,
+                    missed_topic: None,
+                };
                 self.replies.push((request, Reply::Progress(progress)));
                 return Ok(());
             }
@@ -215,7 +219,7 @@ impl<T> ConsumerGroup<T> {
         let is_blocking = !member.has_acknowledged && !has_target;
         member.blocks_since = is_blocking.then(|| member.blocks_since.unwrap_or(now));
         has_assignment |= !member.has_acknowledged;
-        Some(Reply::Progress(Progress {
+        Some(Reply::Progress(HeartbeatProgress {
             epoch: member.epoch,
             assignment: has_assignment.then(|| member.assignment.clone()),
             has_target: has_target && self.planned_at.is_some(),
@@ -251,7 +255,7 @@ impl Consumer {
         topics: &KnownTopics,
         now: Instant,
     ) -> Option<Acknowledgement> {
-        let may_omit = |Partition { topic, .. }: &Partition| {
+        let may_omit = |AssignedPartition { topic, .. }: &AssignedPartition| {
             let known = topics.get(&*topic.name);
             let is_deleted = known.is_some_and(|it| it.is_none_or(|(id, _)| id != topic.id));
             is_deleted || !self.subscribes_to(&topic.name)
@@ -270,13 +274,13 @@ impl Consumer {
 
     /// Whether the member has answered its assignment without some whole topics of its pattern, a while ago.
     /// Java's consumer never finds the name of such a topic if that was created again, and would block all changes.
-    fn has_failed_to_look_up(&self, missing: &[Partition], now: Instant) -> bool {
+    fn has_failed_to_look_up(&self, missing: &[AssignedPartition], now: Instant) -> bool {
         let is_overdue = matches!(self.answer, Answer::Since(at) if at + LOOKUP_PATIENCE <= now);
         if self.has_acknowledged || !is_overdue {
             return false;
         }
         let listed = BTreeSet::from_iter(self.listed.iter().flatten().map(|it| it.topic.id));
-        missing.iter().all(|Partition { topic, .. }| {
+        missing.iter().all(|AssignedPartition { topic, .. }| {
             !listed.contains(&topic.id) && !self.subscription.named.contains(&*topic.name)
         })
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tokio::time::Instant;
 
 use crate::server::kafka::groups::member::{MemberMetadata, OVERHEAD_BYTES};
-use crate::server::kafka::groups::partitions::{Partition, Partitions, TopicNames};
+use crate::server::kafka::groups::partitions::{AssignedPartition, Partitions, TopicNames};
 use crate::wire::kafka::error_code::{self as code, Failure};
 
 /// Estimates of the memory for a held partition, and for a topic of a subscription without its name.
@@ -20,15 +20,15 @@ const BYTES_PER_TOPIC: usize = 64;
 pub(super) struct Holders(BTreeMap<(Arc<str>, i32), usize>);
 
 impl Holders {
-    fn key(partition: &Partition) -> (Arc<str>, i32) {
+    fn key(partition: &AssignedPartition) -> (Arc<str>, i32) {
         (Arc::clone(&partition.topic.name), partition.number)
     }
 
-    pub(super) fn add(&mut self, partition: &Partition) {
+    pub(super) fn add(&mut self, partition: &AssignedPartition) {
         *self.0.entry(Holders::key(partition)).or_default() += 1;
     }
 
-    fn remove(&mut self, partition: &Partition) {
+    fn remove(&mut self, partition: &AssignedPartition) {
         if let Entry::Occupied(mut n_holders) = self.0.entry(Holders::key(partition)) {
             *n_holders.get_mut() -= 1;
             if *n_holders.get() == 0 {
@@ -37,7 +37,7 @@ impl Holders {
         }
     }
 
-    pub(super) fn is_free(&self, partition: &Partition) -> bool {
+    pub(super) fn is_free(&self, partition: &AssignedPartition) -> bool {
         !self.0.contains_key(&Holders::key(partition))
     }
 }
@@ -94,7 +94,7 @@ pub(super) struct Consumer {
     pub(super) first_epoch: i32,
     pub(super) epoch: i32,
     /// The held partitions, each with the member's epoch at the grant. They include the assignment.
-    pub(super) held: BTreeMap<Partition, i32>,
+    pub(super) held: BTreeMap<AssignedPartition, i32>,
     pub(super) assignment: Partitions,
     pub(super) target: Arc<Partitions>,
     /// Whether the member has acknowledged its assignment. A classic member does so with SyncGroup.
@@ -185,8 +185,8 @@ impl Consumer {
     pub(super) fn release(
         &mut self,
         holders: &mut Holders,
-        is_released: impl Fn(&Partition) -> bool,
-    ) -> Vec<Partition> {
+        is_released: impl Fn(&AssignedPartition) -> bool,
+    ) -> Vec<AssignedPartition> {
         let released = Vec::from_iter(self.held.keys().filter(|it| is_released(it)).cloned());
         for partition in &released {
             self.held.remove(partition);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::{Coordinator, Entry, Signals, Size, State, Waiter};
+use super::{CoordinatedGroup, Coordinator, CoordinatorState, Signals, Size, Waiter};
 use crate::log::{Change, GENERATION_FLOOR, GroupChange};
 use crate::server::kafka::groups::state::{Group, Reply};
 use crate::service::blocking::spawn_blocking;
@@ -78,7 +78,7 @@ struct Task {
 }
 
 /// What a group asks of its task.
-struct Output {
+struct GroupOutput {
     unstored: Option<Vec<u8>>,
     replies: Vec<(Waiter, Reply)>,
     deadline: Option<Instant>,
@@ -93,8 +93,8 @@ fn pause_after(written_bytes: usize) -> Duration {
 
 impl Task {
     /// Calls `work` with the group, and forgets the group if that returns `None`.
-    fn with_own<T>(&self, work: impl FnOnce(&mut Entry) -> Option<T>) -> Option<T> {
-        let State { groups, size, .. } =
+    fn with_own<T>(&self, work: impl FnOnce(&mut CoordinatedGroup) -> Option<T>) -> Option<T> {
+        let CoordinatorState { groups, size, .. } =
             &mut *self.coordinator.state_for(self.term, &self.name).ok()?;
         let entry =
             groups.get_mut(&self.name).filter(|it| Arc::ptr_eq(&it.signals, &self.signals))?;
@@ -108,7 +108,7 @@ impl Task {
 
     async fn step(&self) -> Option<()> {
         self.expire_and_assign().await?;
-        let Output { unstored, replies, deadline, generation, memory_bytes, pause } =
+        let GroupOutput { unstored, replies, deadline, generation, memory_bytes, pause } =
             self.take_output()?;
         if let Some(bytes) = unstored
             && !self.store(bytes, generation, memory_bytes).await?
@@ -131,7 +131,7 @@ impl Task {
 
     /// The assignor runs without the coordinator's lock, so that a large group doesn't delay the others.
     async fn expire_and_assign(&self) -> Option<()> {
-        let planned = self.with_own(|Entry { group, .. }| {
+        let planned = self.with_own(|CoordinatedGroup { group, .. }| {
             group.expire(Instant::now());
             Some(group.as_consumer().and_then(|group| {
                 Some((self.coordinator.cached_catalog()?, group.plan(Instant::now())?))
@@ -149,8 +149,8 @@ impl Task {
         })
     }
 
-    fn take_output(&self) -> Option<Output> {
-        self.with_own(|Entry { group, is_stored, .. }| {
+    fn take_output(&self) -> Option<GroupOutput> {
+        self.with_own(|CoordinatedGroup { group, is_stored, .. }| {
             let (unstored, replies) = group.take_output(Instant::now());
             *is_stored &= !unstored.as_ref().is_some_and(Vec::is_empty);
             let memory_bytes = unstored.as_ref().map_or(0, |_| group.memory_bytes());
@@ -161,7 +161,7 @@ impl Task {
                 _ => Duration::ZERO,
             };
             let has_work = unstored.is_some() || !replies.is_empty() || deadline.is_some();
-            has_work.then_some(Output {
+            has_work.then_some(GroupOutput {
                 unstored,
                 replies,
                 deadline,

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use crate::log::LogId;
 use crate::server::kafka::groups::assignors::{RANGE, Sizes, Subscriber, UNIFORM, assign};
-use crate::server::kafka::groups::partitions::{Partitions, Topic};
+use crate::server::kafka::groups::partitions::{Partitions, SubscribedTopic};
 
 const TOPICS: [&str; 4] = ["a", "b", "c", "d"];
 
 fn sizes(mut size: impl FnMut() -> i32) -> Sizes {
-    TOPICS.map(|name| (Topic::new(name, LogId(1)), size())).into()
+    TOPICS.map(|name| (SubscribedTopic::new(name, LogId(1)), size())).into()
 }
 
 /// Adds a member, and returns the new assignments.

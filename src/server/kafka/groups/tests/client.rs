@@ -8,7 +8,7 @@ use crate::log::{CONSUMER, ClassicSubscription, LogId, decode_assignment};
 use crate::server::kafka::groups::consumer::Heartbeat;
 use crate::server::kafka::groups::member::MemberMetadata;
 use crate::server::kafka::groups::partitions::{
-    Partitions, Topic, TopicNames, TopicSource, by_topic, encode_assignment,
+    Partitions, SubscribedTopic, TopicNames, TopicSource, by_topic, encode_assignment,
 };
 use crate::server::kafka::groups::state::{Joined, Joiner, Reply};
 use crate::wire::kafka::error_code::{self as code, ErrorCode};
@@ -35,7 +35,9 @@ impl Topics {
     pub(super) fn partitions(&self) -> Partitions {
         let topics = self.0.iter();
         topics
-            .flat_map(|(name, (id, size))| (0..*size).map(|it| Topic::new(name, *id).partition(it)))
+            .flat_map(|(name, (id, size))| {
+                (0..*size).map(|it| SubscribedTopic::new(name, *id).partition(it))
+            })
             .collect()
     }
 }

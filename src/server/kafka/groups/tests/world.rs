@@ -9,7 +9,7 @@ use super::client::{Client, Kind, Next, Topics, lead};
 use crate::log::LogId;
 use crate::server::kafka::groups::any::AnyGroup;
 use crate::server::kafka::groups::consumer::{CommitKind, Heartbeat};
-use crate::server::kafka::groups::partitions::{Partition, TopicSource};
+use crate::server::kafka::groups::partitions::{AssignedPartition, TopicSource};
 use crate::server::kafka::groups::state::{Reply, Room};
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::request::{Commit, MemberId, Membership};
@@ -28,7 +28,7 @@ pub(super) enum Write {
 pub(super) struct Transaction {
     member: MemberId,
     epoch: i32,
-    partition: Partition,
+    partition: AssignedPartition,
     /// How many readers the partition had had by then.
     n_readers: usize,
 }
@@ -186,7 +186,7 @@ impl World {
         }
     }
 
-    pub(super) fn begin(&self, index: usize, partition: Partition) -> Transaction {
+    pub(super) fn begin(&self, index: usize, partition: AssignedPartition) -> Transaction {
         let client = &self.clients[index];
         let n_readers = self.readers[&key(&partition)].len();
         Transaction { member: client.member.clone(), epoch: client.epoch, partition, n_readers }
@@ -216,11 +216,11 @@ impl World {
     }
 }
 
-pub(super) fn offsets(partition: &Partition) -> Vec<(String, Vec<Commit>)> {
+pub(super) fn offsets(partition: &AssignedPartition) -> Vec<(String, Vec<Commit>)> {
     let commit = Commit { index: partition.number, offset: 1, note: String::new() };
     vec![(partition.topic.name.to_string(), vec![commit])]
 }
 
-pub(super) fn key(partition: &Partition) -> (Arc<str>, i32) {
+pub(super) fn key(partition: &AssignedPartition) -> (Arc<str>, i32) {
     (Arc::clone(&partition.topic.name), partition.number)
 }
