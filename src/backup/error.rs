@@ -83,8 +83,8 @@ pub(crate) enum BackupError {
     )]
     MissedDeletes { log: LogName, offsets: Range<Offset>, backup: PathBuf },
 
-    #[error("the backup of {log} {}", lack.describe(offsets))]
-    LacksRecords { log: LogName, offsets: Range<Offset>, lack: LossCause, backup: PathBuf },
+    #[error("the backup of {log} {}", loss.describe(offsets))]
+    LacksRecords { log: LogName, offsets: Range<Offset>, loss: LossCause, backup: PathBuf },
 
     /// The source reports a lost start, and now begins at `source_start`.
     #[error(

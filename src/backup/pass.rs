@@ -10,15 +10,15 @@
 
 mod check;
 mod copy;
-mod lanes;
 mod losses;
+mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use self::lanes::Budget;
+use self::workers::Budget;
 use super::error::BackupError;
 use super::observer::{Observer, Stop};
 use super::outcome::{Copied, Outcome};
@@ -82,7 +82,7 @@ pub(crate) struct Finished {
     /// Whether the copy has got all of the source's records.
     is_complete: bool,
     /// The failure to report if the copy has got the new records, but lacks older ones.
-    lack: Option<BackupError>,
+    loss: Option<BackupError>,
     /// The copy's start, if it lacks no older record that it should have. Later passes compare their start with it.
     begun_at: Option<Offset>,
 }
@@ -98,7 +98,7 @@ impl Finished {
             needs_packing: false,
             has_passed_cursor: false,
             is_complete: false,
-            lack: None,
+            loss: None,
             begun_at: None,
         }
     }
@@ -383,7 +383,7 @@ impl<'a> BackupPass<'a> {
         logs.sort_by_key(|log| !log.name.is_default());
         outcome.n_logs = logs.len();
 
-        let results = self.in_lanes(Vec::from_iter(&logs), outcome, |log, outcome| {
+        let results = self.with_workers(Vec::from_iter(&logs), outcome, |log, outcome| {
             let entry = cut.entry(log);
             let result =
                 self.check(&entry, catalog).or_else(|failure| self.admit_lost_log(entry, failure));
@@ -424,7 +424,8 @@ impl<'a> BackupPass<'a> {
         let (firsts, others): (Vec<_>, Vec<_>) =
             checked.into_iter().partition(|log| log.entry.name.partition_number() == 0);
         let copy = |log: Checked, outcome: &mut Outcome| self.copy(log, is_first, outcome);
-        let finished = [firsts, others].into_iter().map(|logs| self.in_lanes(logs, outcome, copy));
+        let finished =
+            [firsts, others].into_iter().map(|logs| self.with_workers(logs, outcome, copy));
         let finished: Result<Vec<_>, _> = finished.collect();
         self.observer.end_progress();
 
@@ -515,19 +516,19 @@ impl<'a> BackupPass<'a> {
         &self,
         logs: Vec<&'l LogEntry>,
     ) -> Result<Vec<(&'l LogEntry, bool)>, BackupError> {
-        self.in_lanes(logs, &mut Outcome::default(), |log, _| {
+        self.with_workers(logs, &mut Outcome::default(), |log, _| {
             Ok((log, source::has_deleted(self.source, log)))
         })
     }
 
     /// Calls `work` for each item, for several at once if the source is a server.
-    fn in_lanes<I: Send, T: Send>(
+    fn with_workers<I: Send, T: Send>(
         &self,
         items: Vec<I>,
         outcome: &mut Outcome,
         work: impl Fn(I, &mut Outcome) -> Result<T, BackupError> + Sync,
     ) -> Result<Vec<T>, BackupError> {
-        lanes::run(self.options.is_concurrent, self.stop, items, outcome, work)
+        workers::run(self.options.is_concurrent, self.stop, items, outcome, work)
     }
 
     /// Whether this run has yet to give this warning about a log. The caller then gives it.

@@ -5,13 +5,13 @@ mod bounds;
 pub(super) mod caller;
 #[cfg(feature = "program")]
 mod kafka_copy;
-mod lanes;
 #[cfg(feature = "program")]
 mod promotion;
 mod races;
 mod set_aside;
 mod time;
 mod transactions;
+mod workers;
 
 use std::collections::BTreeMap;
 use std::path::Path;

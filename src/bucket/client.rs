@@ -61,12 +61,12 @@ impl Bucket {
     }
 
     /// Like [`Bucket::open`], for a command. It retries for minutes while the store is unavailable.
-    pub(crate) fn open_patiently(
+    pub(crate) fn open_with_retries(
         url: &BucketUrl,
         environment: impl Iterator<Item = (String, String)>,
         may_use_instance_role: bool,
     ) -> Result<Arc<Bucket>, String> {
-        let store = S3::new(url, environment, may_use_instance_role)?.patient();
+        let store = S3::new(url, environment, may_use_instance_role)?.with_retries();
         Ok(Arc::new(Bucket::new(url.to_string(), Box::new(store))))
     }
 

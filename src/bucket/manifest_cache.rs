@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::arrival::{FAILURE_TIME, PendingDownload};
 use super::client::Bucket;
+use super::pending_download::{FAILURE_TIME, PendingDownload};
 use crate::locks::Mutex;
 use crate::log::copies::bucket::Manifest;
 use crate::log::{LogError, ObjectId};
@@ -50,10 +50,10 @@ impl ManifestCache {
         {
             return Err(failure.clone());
         }
-        if let Some(arrival) = &state.loading {
-            return Ok(arrival.clone());
+        if let Some(pending) = &state.loading {
+            return Ok(pending.clone());
         }
-        let (arrival, guard) = PendingDownload::new();
+        let (pending, guard) = PendingDownload::new();
         let cache = Arc::clone(self);
         tokio::spawn(async move {
             let loaded =
@@ -63,7 +63,7 @@ impl ManifestCache {
             state.loading = None;
             drop(guard);
         });
-        Ok(state.loading.insert(arrival).clone())
+        Ok(state.loading.insert(pending).clone())
     }
 }
 

@@ -5,7 +5,7 @@
 //! - `memory`: a store in memory that fails on request, for tests
 //! - `client`: those requests for roots, manifests and packs
 //! - `takeover`, `lost_root`: what a takeover checks first, and how it writes a lost root again
-//! - `arrival`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
+//! - `pending_download`, `manifest_cache`, `piece_cache`, `piece_file`: downloads for reads of evicted records
 //! - `sweep`: deletes what no manifest needs
 //! - `states`: chooses the manifest to restore
 //! - `download`, `restore`, `verify`: read a whole backup
@@ -13,7 +13,6 @@
 //! Invariant: only the root is ever replaced, by compare-and-swap. All other objects are immutable, and no name is used
 //! twice.
 
-mod arrival;
 mod client;
 mod download;
 mod lost_root;
@@ -21,6 +20,7 @@ mod manifest_cache;
 #[cfg(any(test, feature = "simulation"))]
 #[cfg_attr(not(feature = "simulation"), allow(unreachable_pub, reason = "a simulation exports it"))]
 pub(crate) mod memory;
+mod pending_download;
 mod piece_cache;
 mod piece_file;
 mod restore;
@@ -32,10 +32,10 @@ mod takeover;
 mod url;
 pub(crate) mod verify;
 
-pub(crate) use arrival::PendingDownload;
 pub(crate) use client::{Bucket, VersionedRoot};
 pub(crate) use download::state_times;
 pub(crate) use manifest_cache::ManifestCache;
+pub(crate) use pending_download::PendingDownload;
 pub(crate) use piece_cache::PieceCache;
 pub(crate) use piece_file::{PieceFile, ReadPattern};
 pub(crate) use restore::{Restore, Scope};

@@ -16,8 +16,8 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use super::arrival::{FAILURE_TIME, PendingDownload};
 use super::client::Bucket;
+use super::pending_download::{FAILURE_TIME, PendingDownload};
 use crate::locks::Mutex;
 use crate::log::LogError;
 use crate::log::copies::bucket::{ObjectKey, PackInfo};
@@ -193,7 +193,7 @@ impl PieceCache {
                     return Err(failure.clone());
                 }
                 Some((PieceContent::Failed(_), _)) => state.remove(key),
-                Some((PieceContent::Loading(arrival), _)) => loading = Some(arrival.clone()),
+                Some((PieceContent::Loading(pending), _)) => loading = Some(pending.clone()),
                 Some((PieceContent::Ready(_), _)) | None => {}
             }
         }
@@ -205,9 +205,9 @@ impl PieceCache {
         if state.kept_bytes() > self.max_bytes && state.oversized != Some(layout.key) {
             return Ok(PendingDownload::LATER);
         }
-        let arrival = self.start(&mut state, layout, absent);
+        let pending = self.start(&mut state, layout, absent);
         state.oversized = (state.n_bytes > self.max_bytes).then_some(layout.key);
-        Ok(arrival)
+        Ok(pending)
     }
 
     /// Downloads the pieces after the one that a sequential reader is at, while half of the cache is free for them.
@@ -238,11 +238,11 @@ impl PieceCache {
         layout: Layout,
         numbers: Range<u64>,
     ) -> PendingDownload {
-        let (arrival, guard) = PendingDownload::new();
+        let (pending, guard) = PendingDownload::new();
         for number in numbers.clone() {
             let range = layout.range(number);
             let weight = (range.end - range.start).max(MIN_WEIGHT);
-            let content = PieceContent::Loading(arrival.clone());
+            let content = PieceContent::Loading(pending.clone());
             state.n_bytes += weight;
             let piece =
                 Piece { content, weight, last_use: state.n_uses, kept_until: Instant::now() };
@@ -254,7 +254,7 @@ impl PieceCache {
             cache.download(layout, numbers).await;
             drop(guard);
         });
-        arrival
+        pending
     }
 
     async fn download(&self, layout: Layout, numbers: Range<u64>) {

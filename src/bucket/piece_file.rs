@@ -6,7 +6,7 @@ use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::arrival::PendingDownload;
+use super::pending_download::PendingDownload;
 use super::piece_cache::{Layout, MAX_READ_AHEAD_PIECES, PieceCache};
 use crate::locks::Mutex;
 use crate::log::copies::bucket::{PackBytes, PackInfo, PackReader, StoredPack};

@@ -43,7 +43,7 @@ pub(super) struct S3 {
     /// The values that are removed from errors.
     secrets: Vec<String>,
     /// Set if requests are repeated beyond the crate's own short retries.
-    patience: Option<RetryPolicy>,
+    retry_policy: Option<RetryPolicy>,
 }
 
 impl S3 {
@@ -109,12 +109,12 @@ impl S3 {
             }
             format!("the AWS_* variables can't be used: {cause}")
         })?;
-        Ok(S3 { client, prefix: Path::from(&*url.prefix), secrets, patience: None })
+        Ok(S3 { client, prefix: Path::from(&*url.prefix), secrets, retry_policy: None })
     }
 
     /// The same client, which waits out an outage of the store.
-    pub(super) fn patient(self) -> S3 {
-        S3 { patience: Some(RetryPolicy::default()), ..self }
+    pub(super) fn with_retries(self) -> S3 {
+        S3 { retry_policy: Some(RetryPolicy::default()), ..self }
     }
 
     fn path(&self, name: &str) -> Path {
@@ -130,13 +130,13 @@ impl S3 {
         loop {
             let error = match request().await {
                 Ok(response) => {
-                    self.patience.iter().for_each(RetryPolicy::note_success);
+                    self.retry_policy.iter().for_each(RetryPolicy::note_success);
                     return Ok(response);
                 }
                 Err(error) => error,
             };
             let cause = describe(&error, &self.secrets);
-            let pause = self.patience.as_ref().and_then(|it| it.pause_after(&error, begun));
+            let pause = self.retry_policy.as_ref().and_then(|it| it.pause_after(&error, begun));
             let Some(pause) = pause else { return Err(cause) };
             tracing::warn!(
                 "a request to the bucket has failed, and is retried in {} s: {cause}",

@@ -374,7 +374,7 @@ fn log_replaced(address: &str, last: Offset, next: Option<u64>) -> AttemptFailur
     })
 }
 
-/// How many large responses a backup waits for at once. `src/backup/pass/lanes.rs` sets that limit.
+/// How many large responses a backup waits for at once. `src/backup/pass/workers.rs` sets that limit.
 const MAX_LARGE_TRANSFERS: u32 = 4;
 
 /// Reads records as they are stored, for backups.

@@ -19,8 +19,8 @@ use tower::ServiceExt;
 use super::bootstrap::auto_promote;
 use super::health::gossip::{announce_stop, run_gossip};
 use super::health::{certificate_monitor, damage_monitor, disk_monitor, lag_monitor};
+use super::logs::cluster_backend::ClusterBackend;
 use super::logs::cluster_log::ClusterLog;
-use super::logs::frontend::Frontend;
 use super::logs::repair;
 use super::member::config::{NodeConfig, NodeLimits, ServerParts};
 use super::member::node_state::NodeState;
@@ -47,7 +47,7 @@ use crate::wire::read_deadline::{PrefaceDeadline, ReadDeadline};
 /// A running node of a cluster. Dropping it and the handles of its logs stops it as a crash would; [`Node::close`] shuts
 /// it down gracefully.
 pub struct Node {
-    pub(super) frontend: Arc<Frontend>,
+    pub(super) cluster_backend: Arc<ClusterBackend>,
     log: LogHandle,
     logs: Logs,
     /// Aborted when the node is dropped.
@@ -56,20 +56,21 @@ pub struct Node {
 
 impl Node {
     /// Starts a node, and returns once it belongs to a cluster, which may have to wait for other nodes. Peers connect
-    /// to `listener`, and learn `kafka` and `vitals` before the node can lead. A directory without a WAL is migrated.
+    /// to `listener`, and learn `kafka` and `health_state` before the node can lead. A directory without a WAL is
+    /// migrated.
     ///
     /// Fails with the errors of opening a log, and with `HasRecords` if the directory has a standalone log.
     pub(crate) async fn start_on(
         listener: impl Listener,
         mut config: NodeConfig,
         limits: NodeLimits,
-        ServerParts { kafka, bucket, vitals, size_limit }: ServerParts,
+        ServerParts { kafka, bucket, health_state, size_limit }: ServerParts,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
         config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         let thread = TaskThread::start("proglog-raft");
         let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
-        let state = Arc::new(NodeState::new(config, limits, kafka, vitals, thread));
+        let state = Arc::new(NodeState::new(config, limits, kafka, health_state, thread));
         bucket.map(|bucket| state.bucket.set(bucket));
         size_limit.map(|max_bytes| state.size_limit.set(max_bytes));
         state.peer_table.load(&state.peer_table_file());
@@ -98,16 +99,18 @@ impl Node {
             tasks.spawn(auto_promote::run(Arc::clone(&state), member.clone()));
         }
 
-        let frontend = Arc::new(Frontend::start(Arc::clone(&state), member, metrics.as_ref()));
-        let _ = state.backend.set(Arc::<Frontend>::downgrade(&frontend));
-        tasks.spawn(repair::run(Arc::clone(&frontend)));
+        let cluster_backend =
+            Arc::new(ClusterBackend::start(Arc::clone(&state), member, metrics.as_ref()));
+        let _ = state.backend.set(Arc::<ClusterBackend>::downgrade(&cluster_backend));
+        tasks.spawn(repair::run(Arc::clone(&cluster_backend)));
 
         let name = LogName::default();
-        let copy = Arc::new(ClusterLog::new(Arc::clone(&frontend), &name, LogId::default())?);
-        let log = LogHandle::new(&name, LogId::default(), copy, Arc::clone(&frontend) as _);
-        let logs = Logs { backend: Arc::clone(&frontend) as _ };
+        let copy =
+            Arc::new(ClusterLog::new(Arc::clone(&cluster_backend), &name, LogId::default())?);
+        let log = LogHandle::new(&name, LogId::default(), copy, Arc::clone(&cluster_backend) as _);
+        let logs = Logs { backend: Arc::clone(&cluster_backend) as _ };
         logs.start_transaction_clock();
-        Ok(Node { frontend, log, logs, _tasks: tasks })
+        Ok(Node { cluster_backend, log, logs, _tasks: tasks })
     }
 
     /// Returns the default log.
@@ -125,13 +128,13 @@ impl Node {
     /// Whether this node is the leader, as far as it knows.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.frontend.member.consensus.leader() == Some(self.frontend.member.id())
+        self.cluster_backend.member.consensus.leader() == Some(self.cluster_backend.member.id())
     }
 
     /// Replaces the way in which the disk is monitored, from the next measurement on. While it is nearly full, this
     /// node rejects records and transfers its leadership.
     pub fn watch_disk(&self, watch: DiskWatch) {
-        self.frontend.member.disk.set_watch(watch);
+        self.cluster_backend.member.disk.set_watch(watch);
     }
 
     /// Starts to remove the old segments of all logs whenever this node is the leader; the removal is replicated.
@@ -141,7 +144,7 @@ impl Node {
     /// # Errors
     /// The system can't start a thread.
     pub fn retain(&self, retention: Retention) -> io::Result<()> {
-        self.frontend.retain(retention)
+        self.cluster_backend.retain(retention)
     }
 
     /// Starts to compress and compact this node's copies of all logs, as their settings and `packing` demand.
@@ -149,13 +152,13 @@ impl Node {
     /// # Errors
     /// The system can't start a thread.
     pub fn pack(&self, packing: Packing) -> io::Result<()> {
-        self.frontend.pack(packing)
+        self.cluster_backend.pack(packing)
     }
 
     /// Begins a shutdown: this node is no longer ready, and transfers leadership, now and whenever it is elected again.
     /// The node still serves its clients. Returns whether it was the leader, and another node has taken over.
     pub(crate) async fn hand_over(&self) -> bool {
-        let Frontend { state, member, .. } = &*self.frontend;
+        let ClusterBackend { state, member, .. } = &*self.cluster_backend;
         let was_leader = self.is_leader();
         state.is_stopping.send_replace(true);
         tokio::join!(
@@ -171,7 +174,7 @@ impl Node {
     /// # Errors
     /// The error of closing a log.
     pub async fn close(&self) -> Result<(), ServiceError> {
-        self.frontend.close().await
+        self.cluster_backend.close().await
     }
 }
 

@@ -356,7 +356,7 @@ impl Peers for PeersService {
         let peers::ProducersRequest { route, topics } = request.into_inner();
         let term = self.member(route)?.consensus.leading_term();
         let topics = Vec::from_iter(topics.iter().filter_map(|name| LogName::new(name).ok()));
-        Ok(Response::new(self.state.vitals.producers.of(&topics, term)))
+        Ok(Response::new(self.state.health_state.producers.of(&topics, term)))
     }
 
     async fn truncate(

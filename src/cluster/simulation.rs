@@ -91,13 +91,13 @@ pub async fn flush_bucket(node: &Node) -> Result<Vec<String>, ServiceError> {
 /// Whether a node's new packs store what they count towards size limits.
 #[must_use]
 pub fn writes_counts(node: &Node) -> bool {
-    node.frontend.member.consensus.replica().catalog().baselines.is_some()
+    node.cluster_backend.member.consensus.replica().catalog().baselines.is_some()
 }
 
 /// The offset of the first record that a node has on its disk; `None` if it lacks the log.
 #[must_use]
 pub fn first_local(node: &Node, id: LogId) -> Option<Offset> {
-    Some(node.frontend.member.consensus.replica().log(id)?.extent().first_local)
+    Some(node.cluster_backend.member.consensus.replica().log(id)?.extent().first_local)
 }
 
 /// Restores the newest backup up to a time, or the newest of all, into `dir`.
@@ -136,8 +136,8 @@ fn limits() -> NodeLimits {
 /// # Errors
 /// The errors of a checkpoint or a pass.
 pub async fn pack(node: &Node, id: LogId, options: PackOptions) -> Result<Packed, LogError> {
-    let replica = Arc::clone(node.frontend.member.consensus.replica());
-    let served = node.frontend.state.bucket.get().cloned();
+    let replica = Arc::clone(node.cluster_backend.member.consensus.replica());
+    let served = node.cluster_backend.state.bucket.get().cloned();
     let pass = spawn_blocking(move || {
         if options.compact && served.is_some_and(|served| served.is_compaction_paused()) {
             return Ok(Packed::default());
@@ -161,7 +161,10 @@ pub async fn pack(node: &Node, id: LogId, options: PackOptions) -> Result<Packed
 /// # Errors
 /// Why the segment is as it was.
 pub async fn repair(node: &Node, id: LogId, offset: Offset) -> Result<(), String> {
-    repair_segment(&node.frontend, id, offset).await.map(drop).map_err(|error| error.to_string())
+    repair_segment(&node.cluster_backend, id, offset)
+        .await
+        .map(drop)
+        .map_err(|error| error.to_string())
 }
 
 /// Reads a node's own copy of a log, without the help of its peers. Returns `None` if the node lacks the log.
@@ -173,7 +176,7 @@ pub fn read_own_copy<T>(
     id: LogId,
     read: impl FnOnce(&Log) -> T,
 ) -> Result<Option<T>, LogError> {
-    read_replica(node.frontend.member.consensus.replica(), id, read)
+    read_replica(node.cluster_backend.member.consensus.replica(), id, read)
 }
 
 /// Like [`read_own_copy`], for the log as a start would leave it before it replays the WAL.
@@ -200,7 +203,7 @@ fn read_replica<T>(
 /// The indexes of the last entry that a node has purged from its WAL, and of the last one that it has applied.
 #[must_use]
 pub fn purged_and_applied(node: &Node) -> (Option<u64>, Option<u64>) {
-    let consensus = &node.frontend.member.consensus;
+    let consensus = &node.cluster_backend.member.consensus;
     let purged = consensus.wal().boundary().last;
     (purged.map(|id| id.index), consensus.replica().applied().map(|id| id.index))
 }

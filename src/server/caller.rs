@@ -275,7 +275,7 @@ impl Caller {
     }
 
     /// Attaches the caller's name to the response. While records are being streamed, checks the permission again each
-    /// second, and ends the body with `end(refusal)` when it is revoked. Responses to appends and to admin requests
+    /// second, and ends the body with `end(rejection)` when it is revoked. Responses to appends and to admin requests
     /// are never aborted: their callers must learn the outcome.
     pub(super) fn guard_response(self, mut response: Response, end: RejectionTrailers) -> Response {
         let is_read = !matches!(self.need.map(Need::action), Some(Action::Produce | Action::Admin));

@@ -108,22 +108,22 @@ impl HttpBody for LeasedBody {
             return Poll::Ready(None);
         }
         let was_stream = std::mem::replace(&mut self.is_stream, true);
-        let refusal = match Pin::new(&mut self.body).poll_frame(context) {
+        let rejection = match Pin::new(&mut self.body).poll_frame(context) {
             Poll::Pending => ready!(self.lease.poll_revoked(context)),
             Poll::Ready(frame) => {
                 let has_data = matches!(&frame, Some(Ok(frame)) if frame.is_data());
                 match if has_data && was_stream { self.lease.renew() } else { Ok(()) } {
                     Ok(()) => return Poll::Ready(frame.map(|frame| frame.map_err(Into::into))),
-                    Err(refusal) => refusal,
+                    Err(rejection) => rejection,
                 }
             }
         };
         self.is_over = true;
         // Drops the source of the records now, not when the client has read the end.
         self.body = Body::empty();
-        Poll::Ready(Some(match (self.end)(&refusal) {
+        Poll::Ready(Some(match (self.end)(&rejection) {
             Some(trailers) => Ok(Frame::trailers(trailers)),
-            None => Err(refusal.into()),
+            None => Err(rejection.into()),
         }))
     }
 

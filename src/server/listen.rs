@@ -125,7 +125,7 @@ impl Server {
             protocol: protocol.as_str(),
             config: Arc::clone(&config),
             metrics: metrics.requests.connections_of(protocol),
-            waits: Arc::clone(&logs.vitals.waits),
+            waits: Arc::clone(&logs.health_state.waits),
             shutdown: shutdown.clone(),
         };
 

@@ -18,7 +18,7 @@ use crate::log::{
     Offset, PackOptions, PackStatus, Packed, PassControl, ProducerEpoch, Release, SegmentSize,
     StoredFeature, TopicChange, TransactionChange,
 };
-use crate::service::vitals::Wait;
+use crate::service::health::Wait;
 use crate::service::{
     BrokerInfo, ClusterChange, ClusterInfo, Meter, RetainedLog, Retention, ServiceError,
     TransactionCoordinator,

@@ -35,7 +35,7 @@ pub(super) async fn unless_evicted<T: Send + 'static>(
     loop {
         match attempt(log, (offset, access), work.clone()).await? {
             Some(Attempt::Done(read)) => return Ok(read),
-            Some(Attempt::Waiting(arrival)) => wait(arrival, deadline).await?,
+            Some(Attempt::Waiting(pending)) => wait(pending, deadline).await?,
             None => {
                 // Without evicted records, the start may have been raised since the disk was read.
                 let start = log.evicted()?.map_or(lowest, |evicted| evicted.offsets.start);
@@ -73,8 +73,8 @@ pub(super) async fn chunk_unless_evicted(
     Ok(Chunk { records: Vec::new(), missing: vec![missing], next })
 }
 
-async fn wait(arrival: PendingDownload, deadline: Instant) -> Result<(), LogError> {
-    let has_arrived = wait_for_download(arrival, deadline).await;
+async fn wait(pending: PendingDownload, deadline: Instant) -> Result<(), LogError> {
+    let has_arrived = wait_for_download(pending, deadline).await;
     has_arrived
         .then_some(())
         .ok_or_else(|| unavailable("the evicted records haven't arrived within 25 s"))
@@ -90,7 +90,7 @@ pub(super) async fn attempt<T: Send + 'static>(
     let Some(evicted) = log.evicted()?.filter(has_offset) else { return Ok(None) };
     let file = match evicted.pack_of(offset)? {
         Attempt::Done(file) => file,
-        Attempt::Waiting(arrival) => return Ok(Some(Attempt::Waiting(arrival))),
+        Attempt::Waiting(pending) => return Ok(Some(Attempt::Waiting(pending))),
     };
 
     let opened = Arc::clone(&file);
@@ -107,7 +107,7 @@ pub(super) async fn attempt<T: Send + 'static>(
         Err(error) => error,
     };
 
-    let arrival = match file.after_failure(error) {
+    let pending = match file.after_failure(error) {
         // The sweep deletes a pack that a newer one has absorbed, and the writer replaces one that it can't read.
         Err(lost @ (LogError::Corrupt(_) | LogError::BucketUnavailable { .. })) => {
             evicted.reload()?.ok_or(lost)?
@@ -120,7 +120,7 @@ pub(super) async fn attempt<T: Send + 'static>(
         }
         waiting => waiting?,
     };
-    Ok(Some(Attempt::Waiting(arrival)))
+    Ok(Some(Attempt::Waiting(pending)))
 }
 
 /// The first evicted offset of a time, if there is one. `local` is what the search on the disk has found.
@@ -142,11 +142,11 @@ pub(super) async fn offset_at_time(
                 .await?
             }
             Attempt::Done(None) => break,
-            Attempt::Waiting(arrival) => Some(Attempt::Waiting(arrival)),
+            Attempt::Waiting(pending) => Some(Attempt::Waiting(pending)),
         };
         match found {
             Some(Attempt::Done(offset)) => return Ok(Some(offset)),
-            Some(Attempt::Waiting(arrival)) => wait(arrival, deadline).await?,
+            Some(Attempt::Waiting(pending)) => wait(pending, deadline).await?,
             // Retention has removed the pack meanwhile.
             None => {}
         }

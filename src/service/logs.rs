@@ -25,7 +25,7 @@ use crate::log::{
 };
 use crate::security::AccessTrust;
 use crate::service::audit::Actor;
-use crate::service::vitals::Producers;
+use crate::service::health::Producers;
 use crate::service::{Retention, ServiceError};
 use crate::text::time::{display_time, exact_duration, now_us};
 use crate::text::words::{binary_bytes, exact_bytes};

@@ -13,7 +13,7 @@
 //! - `read_permits`: limits concurrent reads, except while they wait for another machine
 //! - `packer`, `backlog`: compression and compaction, and the records that wait for them
 //! - `disk`: the watermarks for a full disk
-//! - `scrub`, `vitals`: verify the records on the disk in the background, and keep what was found
+//! - `scrub`, `health`: verify the records on the disk in the background, and keep what was found
 //! - `bucket`, `cold_reads`: the backup in a bucket, eviction, and reads of evicted records
 //! - `transactions`: the transaction coordinator, with its timeouts
 //! - `audit`: logs who has removed what
@@ -44,6 +44,7 @@ pub(crate) mod disk;
 mod error;
 pub(crate) mod for_tests;
 mod handle;
+pub(crate) mod health;
 pub(crate) mod kafka_settings;
 mod log_copy;
 mod log_set_config;
@@ -64,7 +65,6 @@ mod stats;
 mod times;
 pub(crate) mod transactions;
 mod types;
-pub(crate) mod vitals;
 
 pub(crate) use crate::bucket::PendingDownload;
 pub use crate::log::{Appended, Checksums, Durability, Ends, Header, Offset};

@@ -10,7 +10,7 @@ use crate::decoding::DEFAULT_TOPIC;
 use crate::locks::Mutex;
 use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
 use crate::service::audit::Summary;
-use crate::service::vitals::Vitals;
+use crate::service::health::HealthState;
 use crate::service::{
     Append, ClusterInfo, LogHandle, LogInfo, Logs, NewRecord, Offset, PendingAppend, ProgressNote,
     Records, ServiceError,
@@ -29,7 +29,7 @@ pub struct LogRegistry {
     expiry: ExpiryCheck,
     /// The frequent removals by clients of all interfaces.
     pub(crate) summary: Summary,
-    pub(crate) vitals: Arc<Vitals>,
+    pub(crate) health_state: Arc<HealthState>,
 }
 
 #[derive(Debug)]
@@ -64,8 +64,8 @@ impl LogRegistry {
         LogRegistry { progress, is_replicated, ..LogRegistry::default() }
     }
 
-    pub(crate) fn with_vitals(self, vitals: Arc<Vitals>) -> LogRegistry {
-        LogRegistry { vitals, ..self }
+    pub(crate) fn with_health(self, health_state: Arc<HealthState>) -> LogRegistry {
+        LogRegistry { health_state, ..self }
     }
 
     /// Offers the logs of the default log's server. Only the first call counts.
@@ -114,7 +114,7 @@ impl LogRegistry {
         checked: Result<(), E>,
     ) -> Result<Queued, SubmitError<E>> {
         // A second registry would overwrite versions.
-        if self.vitals.has_registry && name.topic() == DEFAULT_TOPIC {
+        if self.health_state.has_registry && name.topic() == DEFAULT_TOPIC {
             let name = DEFAULT_TOPIC.to_owned();
             let reserved = LogError::from(CatalogError::TopicReserved { name });
             return Err(SubmitError::Service(reserved.into()));

@@ -102,7 +102,7 @@ impl Schemas {
         let is_retry_due = snapshot.retry_at.is_some_and(|time| Instant::now() >= time);
         snapshot.log == Some(log.id)
             && snapshot.lowest == log.info().lowest
-            && !(is_retry_due && self.logs.vitals.has_registry)
+            && !(is_retry_due && self.logs.health_state.has_registry)
     }
 
     /// The first partition of the topic, if there is one.

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::logs::Logs;
 use crate::platform;
-use crate::service::vitals::ScrubState;
+use crate::service::health::ScrubState;
 
 /// Checking small records takes CPU time, for which no request should wait.
 const NICENESS: i32 = 10;

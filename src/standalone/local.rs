@@ -2,11 +2,11 @@
 //!
 //! Appends wait, within a budget, for a storage thread (`pool`). That passes all waiting batches of a log to it as one
 //! group commit (`group`), so concurrent requests share one write and one sync, and no worker of the runtime blocks in
-//! `fdatasync`. A `slot` is one log, and `storage` what all logs of a server share.
+//! `fdatasync`. An `open_log` is one log, and `storage` what all logs of a server share.
 
 mod group;
+pub(crate) mod open_log;
 mod pool;
-pub(crate) mod slot;
 pub(crate) mod storage;
 
 use std::io;
@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+use self::open_log::OpenLog;
 use self::pool::Job;
-use self::slot::Slot;
 use self::storage::Storage;
 use crate::error::StableCode;
 use crate::log::{Log, LogError, Offset};
@@ -29,7 +29,7 @@ use crate::service::{
 /// One log of a standalone server.
 #[derive(Debug)]
 pub(super) struct LocalLog {
-    pub(super) slot: Arc<Slot>,
+    pub(super) open_log: Arc<OpenLog>,
     pub(super) storage: Arc<Storage>,
 }
 
@@ -37,18 +37,18 @@ impl LocalLog {
     /// Monitors the disk of this default log from now on, for all logs.
     pub(super) fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
         let pause = watch.pause;
-        let slot = Arc::clone(&self.slot);
-        let dir = slot.if_open(|log| log.path().to_owned()).unwrap_or_default();
+        let open_log = Arc::clone(&self.open_log);
+        let dir = open_log.if_open(|log| log.path().to_owned()).unwrap_or_default();
         let check = DiskCheck::new(watch, dir, self.storage.temporary.clone());
         let mut monitor = DiskMonitor::new(check, self.storage.disk.clone());
         // The first check is made here, so that it comes before the first request.
-        monitor.check(&slot);
-        self.storage.background.start("proglog-disk", pause, move || monitor.check(&slot))
+        monitor.check(&open_log);
+        self.storage.background.start("proglog-disk", pause, move || monitor.check(&open_log))
     }
 
     /// Waits until the log accepts appends, or else until it rejects them.
     pub(super) async fn wait_for_readiness(&self, is_ready: bool) {
-        let mut state = self.slot.subscribe();
+        let mut state = self.open_log.subscribe();
         let mut disk = self.storage.disk.subscribe();
         while self.info().refusal.is_none() != is_ready {
             // These waits fail only if their senders are dropped, which `self` keeps.
@@ -63,14 +63,14 @@ impl LocalLog {
         &self,
         work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
     ) -> Reply<'_, T> {
-        let slot = Arc::clone(&self.slot);
-        Box::pin(self.storage.for_client(move || slot.with_log(work)))
+        let open_log = Arc::clone(&self.open_log);
+        Box::pin(self.storage.for_client(move || open_log.with_log(work)))
     }
 }
 
 impl LogCopy for LocalLog {
     fn info(&self) -> LogInfo {
-        let info = self.slot.info();
+        let info = self.open_log.info();
         let disk = self.storage.disk.borrow();
         // A reason that needs an operator goes first.
         LogInfo {
@@ -81,24 +81,24 @@ impl LogCopy for LocalLog {
     }
 
     fn readable(&self) -> Range<Offset> {
-        let info = self.slot.info();
+        let info = self.open_log.info();
         info.lowest..info.next
     }
 
     fn append_offset(&self) -> Offset {
-        self.slot.append_offset()
+        self.open_log.append_offset()
     }
 
     fn meter(&self) -> &Meter {
-        &self.slot.meter
+        &self.open_log.meter
     }
 
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
-        self.slot.evicted()
+        self.open_log.evicted()
     }
 
     fn first_lost(&self) -> Option<Offset> {
-        ServedLog::lost_start(&self.slot).map(|lost| lost.start)
+        ServedLog::lost_start(&self.open_log).map(|lost| lost.start)
     }
 
     fn submit_append(&self, append: Append) -> Reply<'_, PendingAppend> {
@@ -107,22 +107,22 @@ impl LogCopy for LocalLog {
                 return Err(rejection.clone());
             }
             // The storage thread checks this, too. But a Kafka connection has to know before it submits its next batch.
-            self.slot.gate.check(&self.slot.name)?;
+            self.open_log.gate.check(&self.open_log.name)?;
             let (ticket, pending) =
-                self.storage.budget.admit(append.size, self.slot.meter.start()).await?;
-            self.storage.pool.push(&self.slot, Job { append, ticket })?;
+                self.storage.budget.admit(append.size, self.open_log.meter.start()).await?;
+            self.storage.pool.push(&self.open_log, Job { append, ticket })?;
             Ok(pending)
         })
     }
 
     fn truncate_before(&self, offset: Offset) -> Reply<'_, Offset> {
-        let slot = Arc::clone(&self.slot);
-        Box::pin(self.storage.for_client(move || slot.truncate(offset)))
+        let open_log = Arc::clone(&self.open_log);
+        Box::pin(self.storage.for_client(move || open_log.truncate(offset)))
     }
 
     fn wait_for(&self, offset: Offset) -> Reply<'_, ()> {
         Box::pin(async move {
-            let mut state = self.slot.subscribe();
+            let mut state = self.open_log.subscribe();
             match state.wait_for(|now| now.stable_offset > offset || now.end.is_some()).await {
                 Ok(now) if now.stable_offset > offset => Ok(()),
                 Ok(now) => Err(now.end.clone().unwrap_or(LogError::Closed).into()),
@@ -140,7 +140,7 @@ impl LogCopy for LocalLog {
         work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
     ) -> Result<(), ServiceError> {
         let _wait = self.storage.waits.begin();
-        Ok(self.slot.with_log(work)?)
+        Ok(self.open_log.with_log(work)?)
     }
 
     fn details(&self) -> Reply<'_, LogDetails> {
@@ -148,7 +148,7 @@ impl LogCopy for LocalLog {
     }
 
     fn outcomes(&self) -> Reply<'_, Vec<u8>> {
-        let kept_from = self.slot.aborts_kept_from();
+        let kept_from = self.open_log.aborts_kept_from();
         self.query(move |log| log.export_outcomes(kept_from))
     }
 }
@@ -168,11 +168,12 @@ impl DiskMonitor {
     }
 
     /// Measures the disk once, and acts on the result.
-    fn check(&mut self, slot: &Arc<Slot>) {
-        let open_logs = || [Arc::clone(slot)].into_iter().chain(slot.owner.open_logs().all());
+    fn check(&mut self, open_log: &Arc<OpenLog>) {
+        let open_logs =
+            || [Arc::clone(open_log)].into_iter().chain(open_log.owner.open_logs().all());
         let release = || {
-            for slot in open_logs() {
-                slot.if_open(Log::release_preallocation);
+            for open_log in open_logs() {
+                open_log.if_open(Log::release_preallocation);
             }
         };
         if let Some((usage, inodes)) = self.disk.measure_needed(release) {
@@ -180,21 +181,22 @@ impl DiskMonitor {
             self.level.send_if_modified(|level| level.note(usage, inodes, watermarks));
         }
         if self.level.borrow().rejection.is_none() {
-            open_logs().for_each(|slot| self.resume(&slot));
+            open_logs().for_each(|open_log| self.resume(&open_log));
         }
     }
 
     /// Lets a log accept appends again after a full disk, if there is free space now.
-    fn resume(&mut self, slot: &Slot) {
-        if !matches!(slot.info().refusal, Some(ServiceError { code: StableCode::DiskFull, .. })) {
+    fn resume(&mut self, open_log: &OpenLog) {
+        if !matches!(open_log.info().refusal, Some(ServiceError { code: StableCode::DiskFull, .. }))
+        {
             return;
         }
-        let resumed = slot.if_open(|log| {
+        let resumed = open_log.if_open(|log| {
             let resumed = log.resume();
-            slot.publish(log);
+            open_log.publish(log);
             resumed
         });
-        let log = slot.label();
+        let log = open_log.label();
         match resumed {
             Some(Ok(())) => {
                 self.has_reported_failure = false;

@@ -3,10 +3,10 @@
 //! A named log is opened at its first use, and the least recently used one is closed, so an idle log costs no thread
 //! and no file descriptor.
 
-mod direct;
+mod backend;
 mod directory;
+mod log_table;
 mod served_catalog;
-mod slots;
 #[cfg(test)]
 mod tests;
 
@@ -14,22 +14,20 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use self::direct::Direct;
+use self::backend::StandaloneBackend;
 use self::directory::Directory;
-use self::slots::Slots;
-use super::local::slot::{Slot, SlotOwner};
+use self::log_table::OpenLogTable;
+use super::local::open_log::{OpenLog, OpenLogOwner};
 use super::local::storage::Storage;
 use crate::log::{Log, LogError, LogId, LogName, LogSet, SyncPolicy, max_segment_bytes};
+use crate::service::health::ScrubState;
 use crate::service::logs::warn_of_hole;
 use crate::service::meter::Meter;
-use crate::service::vitals::ScrubState;
 use crate::service::{
-    Backend, DiskWatch, LogHandle, LogRegistry, Logs, ServedBucket, ServiceError,
-    disown_foreign_stores, export_logs, start_packer, start_retention,
+    Backend, DiskWatch, LocalLogSetConfig, LogHandle, LogRegistry, Logs, ServedBucket,
+    ServiceError, disown_foreign_stores, export_logs, start_packer, start_retention,
 };
 use crate::telemetry::Metrics;
-
-use crate::service::LocalLogSetConfig;
 
 /// How often the open logs look whether their active stores still exist.
 const STORE_INTERVAL: Duration = Duration::from_secs(2);
@@ -40,7 +38,7 @@ const UNLOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// The logs of one directory. They share one queue budget, the storage threads, the disk monitor and retention.
 #[derive(Debug)]
 pub struct LocalLogSet {
-    direct: Arc<Direct>,
+    backend: Arc<StandaloneBackend>,
     logs: Logs,
 }
 
@@ -75,31 +73,39 @@ impl LocalLogSet {
         report(&directory);
         save_missing_starts(&directory);
         let owner = Arc::clone(&directory) as _;
-        let default = Slot::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
-        let slots = Arc::new(Slots::new(directory, Arc::new(default), storage.disk.subscribe()));
+        let default =
+            OpenLog::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
+        let log_table =
+            Arc::new(OpenLogTable::new(directory, Arc::new(default), storage.disk.subscribe()));
 
-        start_retention(Arc::clone(&slots) as _, retention, &storage.background)?;
+        start_retention(Arc::clone(&log_table) as _, retention, &storage.background)?;
         let temporary = storage.temporary.clone();
-        start_packer(Arc::clone(&slots) as _, packing, hold_bytes, temporary, &storage.background)?;
+        start_packer(
+            Arc::clone(&log_table) as _,
+            packing,
+            hold_bytes,
+            temporary,
+            &storage.background,
+        )?;
         if let SyncPolicy::Interval(pause) = sync {
-            let slots = Arc::clone(&slots);
-            storage.background.start("proglog-sync", pause, move || slots.sync_all())?;
+            let log_table = Arc::clone(&log_table);
+            storage.background.start("proglog-sync", pause, move || log_table.sync_all())?;
         }
-        let checked = Arc::clone(&slots);
+        let checked = Arc::clone(&log_table);
         storage
             .background
             .start("proglog-stores", STORE_INTERVAL, move || checked.check_stores())?;
-        let unloaded = Arc::clone(&slots);
+        let unloaded = Arc::clone(&log_table);
         let unload = move || unloaded.unload_idle_producers();
         storage.background.start("proglog-tables", UNLOAD_INTERVAL, unload)?;
 
-        let direct = Arc::new(Direct::new(slots, storage));
+        let backend = Arc::new(StandaloneBackend::new(log_table, storage));
         if let Some(metrics) = metrics {
-            export_logs(&direct.slots, direct.coordinator(), metrics);
+            export_logs(&backend.log_table, backend.coordinator(), metrics);
         }
-        let logs = Logs { backend: Arc::clone(&direct) as _ };
+        let logs = Logs { backend: Arc::clone(&backend) as _ };
         logs.start_transaction_clock();
-        Ok(LocalLogSet { direct, logs })
+        Ok(LocalLogSet { backend, logs })
     }
 
     /// Monitors the disk from now on. Appends are rejected while it is nearly full. After an append met a full disk,
@@ -108,14 +114,14 @@ impl LocalLogSet {
     /// # Errors
     /// A thread can't be spawned.
     pub fn watch_disk(&self, watch: DiskWatch) -> io::Result<()> {
-        self.direct.default_log().watch_disk(watch)
+        self.backend.default_log().watch_disk(watch)
     }
 
     /// Returns the default log.
     #[must_use]
     pub fn log(&self) -> LogHandle {
-        let copy = Arc::new(self.direct.default_log());
-        LogHandle::new(&LogName::default(), LogId::default(), copy, Arc::clone(&self.direct) as _)
+        let copy = Arc::new(self.backend.default_log());
+        LogHandle::new(&LogName::default(), LogId::default(), copy, Arc::clone(&self.backend) as _)
     }
 
     /// Returns all logs, with their cursors.
@@ -127,27 +133,27 @@ impl LocalLogSet {
     /// Creates the catalog, unless there is one, so that Kafka's clients get the same cluster id before and after the
     /// first topic is created. Blocks.
     pub(crate) fn create_catalog(&self) -> Result<(), ServiceError> {
-        Ok(self.direct.slots.directory.logs.catalog().file.create()?)
+        Ok(self.backend.log_table.directory.logs.catalog().file.create()?)
     }
 
     /// Gives the logs their bucket, before they are served. [`Logs::start_bucket`] begins the uploads.
     pub(crate) fn set_bucket(&self, served: Arc<ServedBucket>) {
-        let _ = self.direct.slots.directory.bucket.set(served);
+        let _ = self.backend.log_table.directory.bucket.set(served);
     }
 
     /// Says where to record the damage that reads find, and the segments that logs have lost.
     pub(crate) fn set_scrub(&self, scrub: Arc<ScrubState>) {
-        let Slots { directory, default, .. } = &*self.direct.slots;
-        disown_foreign_stores(&*self.direct.slots, &scrub);
+        let OpenLogTable { directory, default, .. } = &*self.backend.log_table;
+        disown_foreign_stores(&*self.backend.log_table, &scrub);
         let _ = directory.scrub.set(scrub);
-        for slot in directory.open_logs().all().iter().chain([default]) {
-            slot.if_open(|log| slot.note_lost_segments(log));
+        for open_log in directory.open_logs().all().iter().chain([default]) {
+            open_log.if_open(|log| open_log.note_lost_segments(log));
         }
     }
 
     /// Lets a server serve these logs.
     pub fn offer(&self, registry: &LogRegistry) {
-        self.direct.storage.waits.connect(&registry.vitals.waits);
+        self.backend.storage.waits.connect(&registry.health_state.waits);
         registry.open(self.log());
     }
 
@@ -156,7 +162,7 @@ impl LocalLogSet {
     /// # Errors
     /// The first error of closing a log.
     pub async fn close(&self) -> Result<(), ServiceError> {
-        self.direct.close().await
+        self.backend.close().await
     }
 }
 

@@ -1,4 +1,4 @@
-//! The file `outcomes`: whatever decodes survives being written again, and saving it changes no record's fate.
+//! The file `outcomes`: whatever decodes survives being written again, and saving it changes no record's outcome.
 //!
 //! The library compiles this file as a module of its log, since the codec is private to that.
 
@@ -26,7 +26,11 @@ fn check(bytes: &[u8]) {
     for number in ends.chain(read.numbers().unsaved_aborts()) {
         assert!(folded.is_aborted(number), "the abort of {number} is lost");
         for near in [number - 1, number, number.saturating_add(1)] {
-            assert_eq!(folded.fate(near), read.fate(near), "the fate of {near}");
+            assert_eq!(
+                folded.record_outcome(near),
+                read.record_outcome(near),
+                "the fate of {near}"
+            );
         }
     }
     if let Some(middle) = read.saved.get(read.saved.len() / 2) {

@@ -196,13 +196,13 @@ impl CopiedPartition {
     pub(super) fn find_lost_start(&self, backup: &Path) -> Option<BackupError> {
         let lost = self.copy.as_ref()?.lost_start.clone()?;
         let in_kafka = lost.start.max(self.log_start())..lost.end;
-        let (offsets, lack) = if in_kafka.is_empty() {
+        let (offsets, loss) = if in_kafka.is_empty() {
             (lost, LossCause::Start)
         } else {
             (in_kafka, LossCause::StartInSource)
         };
         let log = self.entry.name.clone();
-        Some(BackupError::LacksRecords { log, offsets, lack, backup: backup.to_owned() })
+        Some(BackupError::LacksRecords { log, offsets, loss, backup: backup.to_owned() })
     }
 
     /// Ends the work on this partition for this pass.

@@ -9,13 +9,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::lanes::Lanes;
 use super::notes::Notes;
 use super::partition::{CopiedPartition, CopyState};
 use super::removed::OldLogs;
 use super::settings::{CopyFacts, translate};
 use super::source::{SourceCluster, SourceTopic, TopicListing};
 use super::summary::Comparison;
+use super::workers::Workers;
 use super::{check, groups, transfer};
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
@@ -31,7 +31,7 @@ use crate::text::time::now_us;
 /// What the passes of one run share.
 pub(crate) struct KafkaPass<'a> {
     session: Session<'a>,
-    lanes: &'a Lanes,
+    workers: &'a Workers,
     source: SourceCluster<'a>,
     follows: bool,
     /// The file `kafka-source` as it should be. While no record is copied, it is written only now and then.
@@ -46,7 +46,7 @@ impl<'a> KafkaPass<'a> {
     /// Fails unless the backup is new, or was made from Kafka.
     pub(crate) fn new(
         session: Session<'a>,
-        lanes: &'a Lanes,
+        workers: &'a Workers,
         source: SourceCluster<'a>,
         follows: bool,
     ) -> Result<KafkaPass<'a>, BackupError> {
@@ -65,7 +65,7 @@ impl<'a> KafkaPass<'a> {
         let notes = Notes::default();
         Ok(KafkaPass {
             session,
-            lanes,
+            workers,
             source,
             follows,
             saved,
@@ -331,7 +331,7 @@ impl<'a> KafkaPass<'a> {
         if listing.is_refreshed {
             let listed = listing.topics.iter().map(|topic| &topic.name).chain(&failed_names);
             let old = OldLogs { session, catalog, saved: &self.saved };
-            old.prune(self.lanes.client(), listed, &mut self.notes, outcome)?;
+            old.prune(self.workers.client(), listed, &mut self.notes, outcome)?;
             self.source.note_refreshed();
         }
 
@@ -457,7 +457,7 @@ impl KafkaPass<'_> {
     fn check(&self, mut partitions: Vec<&mut CopiedPartition>) -> Result<(), BackupError> {
         let session = self.session;
         partitions.retain(|partition| !partition.is_checked());
-        self.lanes.run(partitions, |client, batch| check::check_all(&session, client, batch))
+        self.workers.run(partitions, |client, batch| check::check_all(&session, client, batch))
     }
 
     fn read_bounds(&self, partitions: Vec<&mut CopiedPartition>) -> Result<(), BackupError> {
@@ -466,7 +466,7 @@ impl KafkaPass<'_> {
         }
         let requested_us = now_us();
         let ids = Vec::from_iter(partitions.iter().map(|partition| partition.id.clone()));
-        let bounds = self.lanes.client().offsets(&ids)?;
+        let bounds = self.workers.client().offsets(&ids)?;
         for (partition, bounds) in partitions.into_iter().zip(bounds) {
             partition.failure = None;
             partition.source_us = requested_us;
@@ -520,7 +520,7 @@ impl KafkaPass<'_> {
         let begun = busy.iter().filter(|it| it.entry.settings.compact && it.copied().is_empty());
         self.unfinished.add(&session, begun.map(|it| it.entry.name.clone()).collect())?;
         self.save()?;
-        self.lanes.run(busy, |client, batch| transfer::transfer_all(&session, client, batch))
+        self.workers.run(busy, |client, batch| transfer::transfer_all(&session, client, batch))
     }
 
     /// Returns the partitions whose copies can be continued from Kafka's bounds, and fails the others.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::mpsc;
 use std::thread;
 
-use super::lanes::Share;
+use super::workers::Share;
 use super::{BackupPass, Checked, Compared, Finished, Warning};
 use crate::backup::error::BackupError;
 use crate::backup::mismatch;
@@ -159,7 +159,7 @@ impl BackupPass<'_> {
             // tombstones that have just been written for a gap.
             self.own(copy.prune(bounds.removed_to))?;
         }
-        finished.lack = self.judge_start(log, copy, bounds)?;
+        finished.loss = self.judge_start(log, copy, bounds)?;
         if copy.lost_start().is_none() {
             // An earlier start of the source shows the next run that the records in between were given up.
             finished.begun_at = Some(copy.offsets().start.min(bounds.offsets.start));
@@ -510,7 +510,7 @@ impl BackupPass<'_> {
         let failed = outcome.failures.iter().filter_map(BackupError::log);
         let mut stalled = BTreeSet::from_iter(failed.filter(|log| !current.contains(log)).cloned());
         stalled.extend(outcome.hidden.iter().cloned());
-        let lacking = finished.iter().filter(|log| log.lack.is_some() || log.has_passed_cursor);
+        let lacking = finished.iter().filter(|log| log.loss.is_some() || log.has_passed_cursor);
         stalled.extend(lacking.map(|log| log.entry.name.clone()));
 
         // Each of the copy's other logs is either left out, or gone from the source.

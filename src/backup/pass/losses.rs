@@ -150,9 +150,9 @@ impl BackupPass<'_> {
         if copy.lost_start().is_some() {
             if !self.options.accepts_loss {
                 let has_begun_later = offsets.start < self.begun_at(log, copy)?;
-                let lack =
+                let loss =
                     if has_begun_later { LossCause::BegunLater } else { LossCause::StartInSource };
-                return Ok(Some(self.lacks(log, offsets, lack)));
+                return Ok(Some(self.lacks(log, offsets, loss)));
             }
             self.own(copy.accept_lost_start())?;
         }
@@ -183,9 +183,9 @@ impl BackupPass<'_> {
         self.own(self.backup.note_beginnings(&Vec::from_iter(starts)))
     }
 
-    fn lacks(&self, log: &LogEntry, offsets: Range<Offset>, lack: LossCause) -> BackupError {
+    fn lacks(&self, log: &LogEntry, offsets: Range<Offset>, loss: LossCause) -> BackupError {
         let backup = self.path.to_owned();
-        BackupError::LacksRecords { log: log.name.clone(), offsets, lack, backup }
+        BackupError::LacksRecords { log: log.name.clone(), offsets, loss, backup }
     }
 
     fn warn_of_start(&self, log: &LogEntry, offsets: &Range<Offset>, cause: &str) {
@@ -203,7 +203,7 @@ fn lost_in_both(copy: &LogCopy, bounds: &SourceBounds) -> Option<Range<Offset>> 
 
 /// Fails the logs that lack older records. They are part of the cut, and later passes copy their new records.
 pub(super) fn report_lacking(logs: &mut [Finished], outcome: &mut Outcome) {
-    for failure in logs.iter_mut().filter_map(|log| log.lack.take()) {
+    for failure in logs.iter_mut().filter_map(|log| log.loss.take()) {
         outcome.failures.push(failure);
         outcome.may_recover = true;
     }

@@ -125,7 +125,7 @@ pub(crate) fn run(
         }
         BucketCommand::Verify { url, at, credentials } => {
             local_time::note(context, at);
-            let bucket = credentials.open_patiently(&url)?;
+            let bucket = credentials.open_with_retries(&url)?;
             let bar = progress::of_bytes(context, "verifying", None);
             let at_us = at.map(|at| at.to_micros(now_us()));
             let verified =

@@ -52,7 +52,7 @@ use crate::security::{Guard, reload_every};
 use crate::server::{
     self, ExtraListeners, Listeners, Protection, Server, ServerConfig, Shutdown, ShutdownTrigger,
 };
-use crate::service::vitals::{ScrubState, Vitals};
+use crate::service::health::{HealthState, ScrubState};
 use crate::service::{
     self, BucketTask, DiskWatch, LocalLogSetConfig, LogRegistry, Logs, Packing, ProgressNote,
     ScrubThread, ServedBucket, ServiceError,
@@ -186,15 +186,15 @@ async fn serve(
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
     let scrub = Arc::new(ScrubState::load(&context.dir, args.scrub.interval(), node.is_some()));
-    let vitals = watch_vitals(args, &config.protection, &scrub, &metrics);
+    let health_state = watch_health(args, &config.protection, &scrub, &metrics);
     let logs = LogRegistry::starting(progress.clone(), node.is_some());
-    let logs = Arc::new(logs.with_vitals(Arc::clone(&vitals)));
+    let logs = Arc::new(logs.with_health(Arc::clone(&health_state)));
     let server = |config| Server::new(Arc::clone(&logs), config).with_metrics(Arc::clone(&metrics));
 
-    let addresses = BoundAddresses::of(&ports, &vitals)?;
+    let addresses = BoundAddresses::of(&ports, &health_state)?;
     let node = node.zip(ports.peers.take());
     let opening = Opening { args, context, ports: &ports, metrics: &metrics, progress: &progress };
-    let opener = opening.opener(disk, node, bucket, vitals);
+    let opener = opening.opener(disk, node, bucket, health_state);
 
     let probes =
         ports.probes.map(|it| ProbePort::start(server(config.clone()), it, shutdown.clone()));
@@ -212,7 +212,7 @@ async fn serve(
         let opened = open.insert(opener.run().await?);
         close_existing(args, &context.dir).await;
         tasks.start(opened.logs().clone(), args, &metrics, scrub)?;
-        use_stored_access(&logs.vitals, opened);
+        use_stored_access(&logs.health_state, opened);
         opened.offer(&logs);
         addresses.publish(&context.dir, args.security.has_tls_or_logins());
         notifier.status(&addresses);
@@ -246,8 +246,8 @@ async fn serve(
 }
 
 /// Lets the guard use the stored rules and users, if the server has `--stored-access`.
-fn use_stored_access(vitals: &Vitals, opened: &Opened) {
-    if let Some(trust) = vitals.guard.as_ref().and_then(|guard| guard.access_trust()) {
+fn use_stored_access(health_state: &HealthState, opened: &Opened) {
+    if let Some(trust) = health_state.guard.as_ref().and_then(|guard| guard.access_trust()) {
         opened.logs().connect_access(trust);
     } else if opened.logs().has_stored_access() {
         tracing::warn!(
@@ -282,28 +282,28 @@ impl Tasks {
 }
 
 /// Begins to measure the server's own health, and exports it.
-fn watch_vitals(
+fn watch_health(
     args: &ServeArgs,
     protection: &Protection,
     scrub: &Arc<ScrubState>,
     metrics: &Metrics,
-) -> Arc<Vitals> {
+) -> Arc<HealthState> {
     if !args.scrub.no_repair {
         scrub.repairs.turn_on();
     }
-    let vitals = Arc::new(Vitals {
+    let health_state = Arc::new(HealthState {
         scrub: Some(Arc::clone(scrub)),
         safeguards: args.security.safeguards(),
         has_registry: args.registry,
         tls: protection.tls.clone(),
         guard: protection.guard.clone(),
         providers: protection.providers().to_vec(),
-        ..Vitals::default()
+        ..HealthState::default()
     });
-    tokio::spawn(Arc::clone(&vitals.waits).probe_runtime());
-    tokio::spawn(Arc::clone(&vitals.waits).log_problems());
-    Arc::clone(&vitals).export(metrics);
-    vitals
+    tokio::spawn(Arc::clone(&health_state.waits).probe_runtime());
+    tokio::spawn(Arc::clone(&health_state.waits).log_problems());
+    Arc::clone(&health_state).export(metrics);
+    health_state
 }
 
 /// Lets SIGINT and SIGTERM request the shutdown, and SIGHUP a reload.
@@ -334,7 +334,7 @@ impl Opening<'_> {
         disk: DiskWatch,
         node: Option<(ClusterNode<'_>, TcpListener)>,
         bucket: Option<Arc<ServedBucket>>,
-        vitals: Arc<Vitals>,
+        health_state: Arc<HealthState>,
     ) -> LogOpener {
         let Opening { args, context, ports, metrics, progress } = self;
         let observer = Some(service::observer(metrics, progress.clone()));
@@ -365,7 +365,12 @@ impl Opening<'_> {
                     metrics,
                     retention,
                     packing,
-                    parts: ServerParts { kafka, bucket, vitals, size_limit: retention.max_bytes },
+                    parts: ServerParts {
+                        kafka,
+                        bucket,
+                        health_state,
+                        size_limit: retention.max_bytes,
+                    },
                 };
                 LogOpener::Cluster(Box::new(opener))
             }
@@ -373,7 +378,7 @@ impl Opening<'_> {
                 let config = log_config;
                 let metrics = Arc::clone(metrics);
                 let has_kafka = !ports.kafka.is_empty();
-                let scrub = vitals.scrub.clone();
+                let scrub = health_state.scrub.clone();
                 let opener =
                     LocalOpener { dir, config, metrics, disk, limits, has_kafka, scrub, bucket };
                 LogOpener::Local(Box::new(opener))

@@ -24,9 +24,10 @@ impl CredentialArgs {
     }
 
     /// Like [`CredentialArgs::open`], for a command that has to wait out an outage of the store.
-    pub(crate) fn open_patiently(&self, url: &str) -> Result<Arc<Bucket>, Failure> {
+    pub(crate) fn open_with_retries(&self, url: &str) -> Result<Arc<Bucket>, Failure> {
         let url = BucketUrl::parse(url).map_err(Failure::usage)?;
-        Bucket::open_patiently(&url, variables(), self.bucket_instance_role).map_err(Failure::usage)
+        Bucket::open_with_retries(&url, variables(), self.bucket_instance_role)
+            .map_err(Failure::usage)
     }
 }
 

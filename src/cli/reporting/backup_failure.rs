@@ -125,7 +125,7 @@ fn hint(error: &BackupError) -> Option<String> {
             copy_anew(log, backup)
         ),
         BackupError::LostEnd { log, backup } => copy_anew(log, backup),
-        BackupError::LacksRecords { log, lack, backup, .. } => hint_for_lack(log, *lack, backup),
+        BackupError::LacksRecords { log, loss, backup, .. } => hint_for_loss(log, *loss, backup),
         BackupError::SourceLacksRecords { log, source_start, .. } => hint_for_lost_start(log, *source_start),
         BackupError::Overtaken { .. } => "run the command again, or raise the log's --compact-min-lag".into(),
         BackupError::Outpaced { .. } => {
@@ -167,14 +167,14 @@ fn hint(error: &BackupError) -> Option<String> {
     })
 }
 
-fn hint_for_lack(log: &LogName, lack: LossCause, backup: &Path) -> String {
+fn hint_for_loss(log: &LogName, loss: LossCause, backup: &Path) -> String {
     let dir = quoted(backup.as_os_str());
     let put_back = "put the files back from another copy of the backup";
     let begin_anew = format!(
         "keep {dir}, which may have the only copy of other records, and begin a new backup in another directory"
     );
     let repair = format!("`proglog -d {dir} repair --yes --accept-loss{}`", log_flag(log));
-    match lack {
+    match loss {
         LossCause::BegunLater | LossCause::StartInSource => {
             format!("{begin_anew}. To go on without those records instead, add --accept-loss once")
         }

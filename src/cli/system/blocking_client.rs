@@ -58,8 +58,8 @@ impl BlockingClient {
         // The server can be reached and asks for a retry, perhaps because it is opening its log, so the usual
         // retry timeout applies.
         if is_hasty
-            && let Err(ClientError::Refused(refusal)) = &response
-            && refusal.retry_after.is_some()
+            && let Err(ClientError::Refused(rejection)) = &response
+            && rejection.retry_after.is_some()
         {
             response = server.block_on(server.client.info(times));
         }

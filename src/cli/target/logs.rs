@@ -311,7 +311,7 @@ impl Target {
 #[cfg(feature = "program")]
 async fn has_several_partitions(client: &Client, topic: &LogName) -> Result<bool, ClientError> {
     match client.describe_topic(topic).await {
-        Err(ClientError::Refused(refusal)) if refusal.retry_after.is_none() => Ok(false),
+        Err(ClientError::Refused(rejection)) if rejection.retry_after.is_none() => Ok(false),
         described => Ok(described?.logs.len() > 1),
     }
 }

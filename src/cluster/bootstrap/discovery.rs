@@ -12,7 +12,7 @@ use tonic::Status;
 use super::plan::{BootstrapPlan, SeedResponse, check_name, plan};
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::peer::{Peer, to_members, to_peers};
 use crate::cluster::runtime::directory::random_id;
 use crate::log::{LogError, Offset};
@@ -171,7 +171,7 @@ impl NodeState {
             is_voter: false,
             cluster: member.links.cluster,
         };
-        self.channels.to(&address, Lane::Heartbeat)?.join(me).await.map(drop)
+        self.channels.to(&address, ChannelKind::Heartbeat)?.join(me).await.map(drop)
     }
 
     /// Initializes Raft, if this node is the first initial voter by name and all others have promised.
@@ -188,7 +188,7 @@ impl NodeState {
             initial_voters: to_members(&initial_voters),
         };
         let promises = initial_voters[1..].iter().map(|peer| async {
-            let mut client = self.channels.to(&peer.address, Lane::Heartbeat)?;
+            let mut client = self.channels.to(&peer.address, ChannelKind::Heartbeat)?;
             let info = client.promise(request.clone()).await?.into_inner();
             check_name(peer, &info).map_err(Status::failed_precondition)?;
             Ok::<_, Status>((info.id, peer.clone()))

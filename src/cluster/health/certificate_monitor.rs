@@ -10,25 +10,25 @@ use crate::cluster::member::config::PeerTls;
 use crate::cluster::member::node_state::NodeState;
 use crate::net::strip_brackets;
 use crate::security::reload_every;
-use crate::service::vitals::Vitals;
+use crate::service::health::HealthState;
 
 /// How often certificate files are checked for changes.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Checks the certificate at once, and returns the task that keeps doing so.
 pub(crate) fn watch(state: &NodeState, tls: PeerTls) -> impl Future<Output = ()> + use<> {
-    let vitals = Arc::clone(&state.vitals);
-    vitals.peer_tls.get_or_init(|| Arc::clone(&tls.server));
+    let health_state = Arc::clone(&state.health_state);
+    health_state.peer_tls.get_or_init(|| Arc::clone(&tls.server));
     let address = state.config.peer_address.clone();
-    check(&tls, &address, &vitals);
+    check(&tls, &address, &health_state);
     reload_every(RELOAD_INTERVAL, move || {
         tls.server.reload_if_changed();
         tls.client.reload_if_changed();
-        check(&tls, &address, &vitals);
+        check(&tls, &address, &health_state);
     })
 }
 
-fn check(tls: &PeerTls, address: &str, vitals: &Vitals) {
+fn check(tls: &PeerTls, address: &str, health_state: &HealthState) {
     let host = strip_brackets(address.rsplit_once(':').map_or(address, |(host, _)| host));
     let problem = tls.client.verify_own(&tls.server, host).err().map(|error| {
         format!(
@@ -36,7 +36,7 @@ fn check(tls: &PeerTls, address: &str, vitals: &Vitals) {
              before any node restarts, give it a valid certificate for {host}, or add the certificate's CA on all nodes"
         )
     });
-    let mut known = vitals.certificate_problem.lock();
+    let mut known = health_state.certificate_problem.lock();
     match (&*known, &problem) {
         (None, Some(problem)) => tracing::warn!("this node has a problem: {problem}"),
         (Some(_), None) => tracing::info!("the peer certificate is valid again"),

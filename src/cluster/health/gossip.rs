@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::disk_monitor;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::{GOSSIP_INTERVAL, GOSSIP_TIMEOUT, NodeState};
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::peer_table::{CallFailure, GOSSIP_MAX_AGE};
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::wire::peers::{self, NodeInfo, Role};
@@ -103,7 +103,7 @@ async fn probe_if_leader(state: &NodeState, member: &Member, id: u64) -> Result<
     }
     let address = member.address_of(id);
     let probe = NodeInfo { padding: vec![0; PROBE_BYTES].into(), ..NodeInfo::default() };
-    let probed = async { state.channels.to(&address, Lane::Probe)?.meet(probe).await };
+    let probed = async { state.channels.to(&address, ChannelKind::Probe)?.meet(probe).await };
     if let Ok(Ok(_)) = timeout(GOSSIP_TIMEOUT, probed).await {
         return Ok(());
     }

@@ -7,8 +7,8 @@ use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
+use super::cluster_backend::ClusterBackend;
 use super::cluster_log::ClusterLog;
-use super::frontend::Frontend;
 use crate::cluster::health::{rejection, status};
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::LeaderRequest;
@@ -26,11 +26,10 @@ use crate::service::{
     KafkaAddresses, Limits, LogCopy, LogRef, LogTable, Reply, Retention, ServiceError,
     TransactionCoordinator,
 };
-use crate::wire::peers;
-use crate::wire::peers::ProducersResponse;
+use crate::wire::peers::{self, ProducersResponse};
 use crate::wire::v1::{RestoreDisk, ServerHealth};
 
-impl Frontend {
+impl ClusterBackend {
     /// Routes a change to the leader, and returns the cursors that it has set.
     pub(super) async fn submit_change(
         &self,
@@ -52,7 +51,7 @@ impl Frontend {
         let (reply, outcome) = oneshot::channel();
         let deadline = Submission::deadline();
         let reply = router::Reply::Change(reply);
-        let wait = self.state.vitals.waits.begin_request();
+        let wait = self.state.health_state.waits.begin_request();
         self.queue.send(Submission { request, deadline, reply, wait })?;
         Ok(outcome.await.unwrap_or(Outcome::Unknown))
     }
@@ -64,7 +63,7 @@ impl Frontend {
     }
 }
 
-impl Backend for Frontend {
+impl Backend for ClusterBackend {
     fn table(&self) -> Arc<dyn LogTable> {
         Arc::clone(&self.table) as _
     }
@@ -196,9 +195,10 @@ impl Backend for Frontend {
         Box::pin(async move {
             let applied = self.table.applied(&log.0, log.1)?;
             let consensus = self.member.consensus.clone();
-            let segments =
-                Frontend::blocking(move || consensus.replica().segments_for_removal(&applied))
-                    .await?;
+            let segments = ClusterBackend::blocking(move || {
+                consensus.replica().segments_for_removal(&applied)
+            })
+            .await?;
             let kind = RemovalKind::Deletion { needs_space: false };
             let request = LeaderRequest::Remove { log: log.clone(), kind, before, segments };
             match self.decide_here(request).await {
@@ -213,7 +213,7 @@ impl Backend for Frontend {
     fn evict<'a>(&'a self, term: u64, log: &'a LogRef, before: Offset) -> Reply<'a, ()> {
         Box::pin(async move {
             let applied = self.table.applied(&log.0, log.1)?;
-            let segments = Frontend::blocking(move || Ok(applied.segments())).await?;
+            let segments = ClusterBackend::blocking(move || Ok(applied.segments())).await?;
             match self
                 .decide_here(LeaderRequest::Evict { term, log: log.clone(), before, segments })
                 .await
@@ -252,7 +252,7 @@ impl Backend for Frontend {
     }
 
     fn run_blocking(&self, work: Box<dyn FnOnce() + Send>) -> Reply<'_, ()> {
-        Box::pin(Frontend::blocking(move || {
+        Box::pin(ClusterBackend::blocking(move || {
             work();
             Ok(())
         }))
@@ -271,7 +271,7 @@ impl Backend for Frontend {
     }
 
     fn health_of_nodes(&self) -> Vec<ServerHealth> {
-        let Frontend { state, member, .. } = self;
+        let ClusterBackend { state, member, .. } = self;
         let report = |node: peers::Member| {
             if node.id == member.id() {
                 return state.health(node.id);
@@ -282,7 +282,7 @@ impl Backend for Frontend {
     }
 
     fn brokers(&self) -> Option<(u64, Vec<BrokerInfo>)> {
-        let Frontend { state, member, .. } = self;
+        let ClusterBackend { state, member, .. } = self;
         let status = member.consensus.status();
         let gossiped = |id| {
             let (info, _) = state.peer_table.get(id)?.gossip?;

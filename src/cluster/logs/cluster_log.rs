@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 
-use super::frontend::Frontend;
+use super::cluster_backend::ClusterBackend;
 use crate::cluster::member::outcome::no_leader;
 use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::requests::router::{self, Submission};
@@ -22,25 +22,25 @@ use crate::service::{
 const HANGING_READ: &str = "a read of its records hangs: check its disk";
 
 pub(in crate::cluster) struct ClusterLog {
-    frontend: Arc<Frontend>,
+    backend: Arc<ClusterBackend>,
     log: Arc<AppliedLog>,
     meter: Meter,
 }
 
 impl ClusterLog {
     pub(in crate::cluster) fn new(
-        frontend: Arc<Frontend>,
+        backend: Arc<ClusterBackend>,
         name: &LogName,
         id: LogId,
     ) -> Result<ClusterLog, LogError> {
-        let log = frontend.table.applied(name, id)?;
-        let meter = frontend.table.meter(id);
-        Ok(ClusterLog { frontend, log, meter })
+        let log = backend.table.applied(name, id)?;
+        let meter = backend.table.meter(id);
+        Ok(ClusterLog { backend, log, meter })
     }
 
     /// Reports damage if `error` means that the local copy is unreadable, and returns whether it does.
     fn note_damage(&self, error: &ServiceError) -> bool {
-        let replica = self.frontend.member.consensus.replica();
+        let replica = self.backend.member.consensus.replica();
         let Some(
             damage @ (LogError::Corrupt(_) | LogError::Io { .. } | LogError::NodeDamaged { .. }),
         ) = error.cause()
@@ -53,12 +53,12 @@ impl ClusterLog {
 
     /// The log start offset, as far as this node knows.
     fn log_start(&self) -> Offset {
-        self.frontend.member.consensus.replica().log_start(&self.log)
+        self.backend.member.consensus.replica().log_start(&self.log)
     }
 
     async fn wait_for_read_index(&self) -> Result<(), ServiceError> {
-        let frontend = Arc::clone(&self.frontend);
-        wait_for_barrier(async move { frontend.wait_for_read_index().await }).await?;
+        let backend = Arc::clone(&self.backend);
+        wait_for_barrier(async move { backend.wait_for_read_index().await }).await?;
         Ok(self.log.check_exists()?)
     }
 
@@ -67,16 +67,16 @@ impl ClusterLog {
         &self,
         work: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
-        self.frontend.member.check_not_diverged()?;
-        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        self.backend.member.check_not_diverged()?;
+        let replica = Arc::clone(self.backend.member.consensus.replica());
         let log = Arc::clone(&self.log);
-        let wait = self.frontend.state.vitals.waits.begin(HANGING_READ);
+        let wait = self.backend.state.health_state.waits.begin(HANGING_READ);
         let read = move || {
             // The wait goes on if the client gives up.
             let _wait = wait;
             replica.with_log(&log, work)
         };
-        Frontend::blocking(read).await
+        ClusterBackend::blocking(read).await
     }
 
     async fn chunk_of_peer(
@@ -88,7 +88,7 @@ impl ClusterLog {
         self.note_damage(error).then_some(())?;
         allow_peer_copy().await;
 
-        let member = &self.frontend.member;
+        let member = &self.backend.member;
         // The outcomes are read after the stable offset, so they have decided all records below it.
         let rest = from..self.log.stable_offset();
         let own = self.query(|log| {
@@ -128,16 +128,16 @@ impl LogCopy for ClusterLog {
     fn info(&self) -> LogInfo {
         let lowest = self.log_start();
         let next = self.log.stable_offset();
-        let member = &self.frontend.member;
+        let member = &self.backend.member;
         let own_limit = member.consensus.replica().settings(&self.log.name).max_record_bytes;
-        let limit = self.frontend.state.config.log.max_record_bytes;
+        let limit = self.backend.state.config.log.max_record_bytes;
         LogInfo {
             lowest,
             next,
             committed: next,
             durability: Durability::Fsync,
             max_record_bytes: own_limit.unwrap_or(limit).min(limit),
-            refusal: self.frontend.health.borrow().rejection.clone(),
+            refusal: self.backend.health.borrow().rejection.clone(),
             disk: member.disk.usage(),
         }
     }
@@ -156,31 +156,31 @@ impl LogCopy for ClusterLog {
 
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         let first_local = self.log.extent().first_local;
-        let catalog = self.frontend.member.consensus.replica().catalog();
+        let catalog = self.backend.member.consensus.replica().catalog();
         Ok(Evicted::of(
             (&self.log.name, self.log.id),
             first_local,
             &catalog,
-            self.frontend.state.bucket.get(),
+            self.backend.state.bucket.get(),
         ))
     }
 
     fn submit_append(&self, append: Append) -> Reply<'_, PendingAppend> {
         Box::pin(async move {
-            match &self.frontend.health.borrow().rejection {
+            match &self.backend.health.borrow().rejection {
                 // A leader may be elected before the batch's deadline.
                 None | Some(ServiceError { code: StableCode::NoLeader, .. }) => {}
                 Some(rejection) => return Err(rejection.clone()),
             }
             // The leader checks this again. But a Kafka connection has to know before it submits its next batch.
-            self.frontend.member.sequencer.pauses.check(&self.log.name, self.log.id)?;
-            let queue = &self.frontend.queue;
+            self.backend.member.sequencer.pauses.check(&self.log.name, self.log.id)?;
+            let queue = &self.backend.queue;
             let deadline = Submission::deadline();
             let (ticket, pending) = queue.admit(append.size, self.meter.start()).await?;
             let log = (self.log.name.clone(), self.log.id);
             let request = Arc::new(LeaderRequest::Append { log, append });
             let reply = router::Reply::Append(ticket, self.meter.clone());
-            let wait = self.frontend.state.vitals.waits.begin_request();
+            let wait = self.backend.state.health_state.waits.begin_request();
             queue.send(Submission { request, deadline, reply, wait })?;
             Ok(pending)
         })
@@ -190,23 +190,23 @@ impl LogCopy for ClusterLog {
         Box::pin(async move {
             self.wait_for_read_index().await?;
             let next = self.log.extent().append_offset;
-            let member = &self.frontend.member;
+            let member = &self.backend.member;
             if offset > next {
                 return Err(LogError::OutOfRange { offset, lowest: self.log_start(), next }.into());
             }
             let leader = member.consensus.leader().ok_or_else(no_leader)?;
             let lowest =
-                truncation::truncate_at(&self.frontend.state, member, leader, &self.log, offset)
+                truncation::truncate_at(&self.backend.state, member, leader, &self.log, offset)
                     .await?;
             // The client's next request to this node must see the truncation.
-            self.frontend.wait_for_read_index().await?;
+            self.backend.wait_for_read_index().await?;
             Ok(lowest)
         })
     }
 
     fn wait_for(&self, offset: Offset) -> Reply<'_, ()> {
         Box::pin(async move {
-            let mut changes = self.frontend.member.consensus.watch_log(self.log.id);
+            let mut changes = self.backend.member.consensus.watch_log(self.log.id);
             let reached = async {
                 loop {
                     self.log.check_exists()?;
@@ -219,7 +219,7 @@ impl LogCopy for ClusterLog {
             tokio::select! {
                 biased;
                 reached = reached => reached,
-                reason = self.frontend.cut_off() => Err(reason),
+                reason = self.backend.cut_off() => Err(reason),
             }
         })
     }
@@ -232,14 +232,14 @@ impl LogCopy for ClusterLog {
         &self,
         work: &mut dyn FnMut(&Log) -> Result<(), LogError>,
     ) -> Result<(), ServiceError> {
-        self.frontend.member.check_not_diverged()?;
-        let _wait = self.frontend.state.vitals.waits.begin(HANGING_READ);
-        let replica = self.frontend.member.consensus.replica();
+        self.backend.member.check_not_diverged()?;
+        let _wait = self.backend.state.health_state.waits.begin(HANGING_READ);
+        let replica = self.backend.member.consensus.replica();
         Ok(replica.with_log(&self.log, work)?)
     }
 
     fn details(&self) -> Reply<'_, LogDetails> {
-        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        let replica = Arc::clone(self.backend.member.consensus.replica());
         Box::pin(self.query(move |log| {
             let records = log.committed();
             Ok(LogDetails::of(records.ends()?, &records.segments(), replica.recovery()))
@@ -247,7 +247,7 @@ impl LogCopy for ClusterLog {
     }
 
     fn outcomes(&self) -> Reply<'_, Vec<u8>> {
-        let replica = Arc::clone(self.frontend.member.consensus.replica());
+        let replica = Arc::clone(self.backend.member.consensus.replica());
         let name = self.log.name.clone();
         Box::pin(self.query(move |log| replica.export_outcomes(&name, log)))
     }

@@ -2,11 +2,11 @@
 //!
 //! - `backend`: the replicated backend of the service `Logs`
 //! - `cluster_log`: one log
-//! - `frontend`, `log_table`: what all logs share, and this node's copies of them
+//! - `cluster_backend`, `log_table`: what all logs share, and this node's copies of them
 //! - `repair`: repairs the damaged segments of those copies
 
 mod backend;
+pub(super) mod cluster_backend;
 pub(super) mod cluster_log;
-pub(super) mod frontend;
 mod log_table;
 pub(super) mod repair;

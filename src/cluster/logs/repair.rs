@@ -1,7 +1,7 @@
 //! The task that repairs this node's damaged segments from its peers, one at a time.
 //!
 //! The task acts on the findings of the scrub and of reads. Only the scrub's check of the new file clears a finding.
-//! `rewrite` repairs one segment, or says why that has failed, and `service/vitals/repairs.rs` says which segment is
+//! `rewrite` repairs one segment, or says why that has failed, and `service/health/repairs.rs` says which segment is
 //! due.
 
 pub(in crate::cluster) mod rewrite;
@@ -12,36 +12,36 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use self::rewrite::repair_segment;
-use super::frontend::Frontend;
+use super::cluster_backend::ClusterBackend;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::{Claim, Confirmation, RepairError};
 use crate::log::{Frames, LogError, LogId, Offset};
 use crate::service::check_again;
-use crate::service::vitals::{Finding, ScrubState};
+use crate::service::health::{Finding, ScrubState};
 use crate::wire::peers::FramesRequest;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs until the node stops. A `confirmation` changes no file, so a node asks for those even if it repairs nothing.
-pub(in crate::cluster) async fn run(frontend: Arc<Frontend>) {
-    let repairing = frontend.state.vitals.scrub.clone().filter(|scrub| scrub.repairs.is_on());
-    while !is_stopping(&frontend) {
-        confirm_all(&frontend).await;
+pub(in crate::cluster) async fn run(backend: Arc<ClusterBackend>) {
+    let repairing = backend.state.health_state.scrub.clone().filter(|scrub| scrub.repairs.is_on());
+    while !is_stopping(&backend) {
+        confirm_all(&backend).await;
         let due =
             repairing.as_ref().and_then(|it| it.repairs.next_due(it.findings(), Instant::now()));
         let Some((scrub, (finding, base))) = repairing.as_ref().zip(due) else {
             sleep(INTERVAL).await;
             continue;
         };
-        confirm_before_repair(&frontend, LogId(finding.log_id)).await;
+        confirm_before_repair(&backend, LogId(finding.log_id)).await;
         if !scrub.findings().iter().any(|it| it.is_in_same_file(&finding)) {
             continue;
         }
-        match repair_and_check(&frontend, scrub, &finding, base).await {
+        match repair_and_check(&backend, scrub, &finding, base).await {
             Ok(()) => scrub.repairs.note_success(&finding),
-            Err(_) if is_stopping(&frontend) => {}
+            Err(_) if is_stopping(&backend) => {}
             Err(error) => {
                 let pause = scrub.repairs.note_failure(&finding, &error, Instant::now());
                 let log = finding.log.as_str();
@@ -52,31 +52,31 @@ pub(in crate::cluster) async fn run(frontend: Arc<Frontend>) {
     }
 }
 
-fn is_stopping(frontend: &Frontend) -> bool {
-    *frontend.state.is_stopping.borrow()
+fn is_stopping(backend: &ClusterBackend) -> bool {
+    *backend.state.is_stopping.borrow()
 }
 
 /// Asks for the log's confirmations first. A confirmed segment may need no repair at all, or may have the only copy of
 /// some records. Errors are ignored here, because the repair meets and reports them, too.
-async fn confirm_before_repair(frontend: &Arc<Frontend>, id: LogId) {
+async fn confirm_before_repair(backend: &Arc<ClusterBackend>, id: LogId) {
     // Just after a start, no peer is reachable yet. And only opening a closed log shows which segments end too early.
-    let _ = frontend.wait_for_read_index().await;
-    let replica = Arc::clone(frontend.member.consensus.replica());
+    let _ = backend.wait_for_read_index().await;
+    let replica = Arc::clone(backend.member.consensus.replica());
     let _ =
         spawn_blocking(move || replica.log(id).map(|log| replica.with_log(&log, |_| Ok(())))).await;
-    confirm_all(frontend).await;
+    confirm_all(backend).await;
 }
 
 async fn repair_and_check(
-    frontend: &Arc<Frontend>,
+    backend: &Arc<ClusterBackend>,
     scrub: &Arc<ScrubState>,
     finding: &Finding,
     base: Offset,
 ) -> Result<(), RepairError> {
-    let repaired = repair_segment(frontend, LogId(finding.log_id), base).await;
+    let repaired = repair_segment(backend, LogId(finding.log_id), base).await;
     if let Err(RepairError::Changed) = repaired {
         // The damage may be gone, as when opening the log has replaced a lost empty segment.
-        check(frontend, scrub, finding).await?;
+        check(backend, scrub, finding).await?;
     }
     let fetched_bytes = repaired?;
     scrub.repairs.count_repair();
@@ -88,24 +88,24 @@ async fn repair_and_check(
     );
     let is_other = |it: &Finding| it.log_id == finding.log_id && !it.is_in_same_file(finding);
     if !scrub.findings().iter().any(is_other) {
-        restore_producers(frontend, finding).await;
+        restore_producers(backend, finding).await;
     }
-    check(frontend, scrub, finding).await
+    check(backend, scrub, finding).await
 }
 
 /// Gets back what a repaired log's producer table has lost with its file, or couldn't read from the damaged records.
 /// This node would otherwise store a retry again once it leads.
-async fn restore_producers(frontend: &Frontend, finding: &Finding) {
+async fn restore_producers(backend: &ClusterBackend, finding: &Finding) {
     let id = LogId(finding.log_id);
-    for peer in peer_copy::peers(&frontend.member) {
+    for peer in peer_copy::peers(&backend.member) {
         let request = FramesRequest { log: id.0, with_producers: true, ..FramesRequest::default() };
-        let Ok(response) = peer_copy::fetch_frames(&frontend.member, peer, request).await else {
+        let Ok(response) = peer_copy::fetch_frames(&backend.member, peer, request).await else {
             continue;
         };
-        if frontend.wait_for_read_index().await.is_err() {
+        if backend.wait_for_read_index().await.is_err() {
             continue;
         }
-        let replica = Arc::clone(frontend.member.consensus.replica());
+        let replica = Arc::clone(backend.member.consensus.replica());
         let adopt = move || {
             replica.log(id).map_or(Ok(()), |log| replica.adopt_producers(&log, &response.producers))
         };
@@ -117,11 +117,11 @@ async fn restore_producers(frontend: &Frontend, finding: &Finding) {
 }
 
 async fn check(
-    frontend: &Frontend,
+    backend: &ClusterBackend,
     scrub: &Arc<ScrubState>,
     finding: &Finding,
 ) -> Result<(), RepairError> {
-    let table = Arc::clone(&frontend.table);
+    let table = Arc::clone(&backend.table);
     let scrub = Arc::clone(scrub);
     let finding = finding.clone();
     let checked = spawn_blocking(move || check_again(&*table, &scrub, &finding)).await;
@@ -149,11 +149,11 @@ enum Answer {
 }
 
 /// Settles all claims that the peers can answer now.
-async fn confirm_all(frontend: &Arc<Frontend>) {
-    for claim in frontend.member.consensus.replica().pending_claims() {
-        let Some(confirmation) = ask_peers(&frontend.member, claim).await else { continue };
-        let frontend = Arc::clone(frontend);
-        if let Ok(Err(error)) = spawn_blocking(move || settle(&frontend, claim, confirmation)).await
+async fn confirm_all(backend: &Arc<ClusterBackend>) {
+    for claim in backend.member.consensus.replica().pending_claims() {
+        let Some(confirmation) = ask_peers(&backend.member, claim).await else { continue };
+        let backend = Arc::clone(backend);
+        if let Ok(Err(error)) = spawn_blocking(move || settle(&backend, claim, confirmation)).await
         {
             tracing::warn!(%error, "a segment that a peer has confirmed can't be checked");
         }
@@ -201,8 +201,12 @@ async fn ask(member: &Member, peer: u64, claim: Claim) -> Answer {
 }
 
 /// Stores the answer, and narrows the finding of a confirmed segment down to its own damage, if it has any. Blocks.
-fn settle(frontend: &Frontend, claim: Claim, confirmation: Confirmation) -> Result<(), LogError> {
-    let replica = frontend.member.consensus.replica();
+fn settle(
+    backend: &ClusterBackend,
+    claim: Claim,
+    confirmation: Confirmation,
+) -> Result<(), LogError> {
+    let replica = backend.member.consensus.replica();
     let Some(log) = replica.log(claim.log) else { return Ok(()) };
     let outcome = match confirmation {
         Confirmation::Given => "a peer has confirmed it",
@@ -213,11 +217,11 @@ fn settle(frontend: &Frontend, claim: Claim, confirmation: Confirmation) -> Resu
     tracing::warn!(log = log.name.as_str(), segment, "a segment ends too early; {outcome}");
     replica.settle_claim(claim, confirmation)?;
 
-    let Some(scrub) = &frontend.state.vitals.scrub else { return Ok(()) };
+    let Some(scrub) = &backend.state.health_state.scrub else { return Ok(()) };
     let findings = scrub.findings();
     match findings.iter().find(|it| it.log_id == claim.log.0 && it.segment == Some(segment)) {
         Some(finding) if confirmation == Confirmation::Given => {
-            check_again(&*frontend.table, scrub, finding)
+            check_again(&*backend.table, scrub, finding)
         }
         _ => Ok(()),
     }

@@ -7,7 +7,7 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::Timing;
 use crate::log::{LogConfig, Release};
 use crate::security::tls::{ClientTls, ServerTls};
-use crate::service::vitals::Vitals;
+use crate::service::health::HealthState;
 use crate::service::{KafkaAddresses, LocalLogSetConfig, ProgressNote, ServedBucket, Watermarks};
 
 /// The configuration of a node.
@@ -94,7 +94,7 @@ impl Default for NodeLimits {
 pub(crate) struct ServerParts {
     pub(crate) kafka: KafkaAddresses,
     pub(crate) bucket: Option<Arc<ServedBucket>>,
-    pub(crate) vitals: Arc<Vitals>,
+    pub(crate) health_state: Arc<HealthState>,
     /// The server's `--retain-bytes`. It decides how records are stored, and a snapshot or a pass may begin before
     /// retention does.
     pub(crate) size_limit: Option<u64>,

@@ -13,7 +13,7 @@ use super::outcome::{Outcome, no_leader};
 use super::receiving::Receiving;
 use super::request::LeaderRequest;
 use super::sequencer::Sequencer;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::fencing::FenceReason;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::{DIVERGED, GOSSIP_MAX_AGE};
@@ -75,9 +75,13 @@ impl Member {
     }
 
     /// An RPC client for a peer.
-    pub(crate) fn client(&self, id: u64, lane: Lane) -> Result<PeersClient<Channel>, Status> {
+    pub(crate) fn client(
+        &self,
+        id: u64,
+        channel_kind: ChannelKind,
+    ) -> Result<PeersClient<Channel>, Status> {
         let peer = self.consensus.peer(id).unwrap_or_default();
-        self.links.to(id, &peer, lane)
+        self.links.to(id, &peer, channel_kind)
     }
 
     /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the

@@ -14,7 +14,7 @@ use super::config::{NodeConfig, NodeLimits};
 use super::disk::Disk;
 use super::local_member::{self, Member};
 use super::sequencer::Sequencer;
-use crate::cluster::peers::channels::{Channels, Lane};
+use crate::cluster::peers::channels::{ChannelKind, Channels};
 use crate::cluster::peers::inbound::Inbound;
 use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::to_members;
@@ -28,7 +28,7 @@ use crate::locks;
 use crate::log::LogError;
 use crate::log::node::replica::{DEFAULT_WAL_BYTES, Replica, ReplicaConfig};
 use crate::log::node::wal::Boundary;
-use crate::service::vitals::Vitals;
+use crate::service::health::HealthState;
 use crate::service::{Backend, DiskUse, KafkaAddresses, ServedBucket, fencing_problem};
 use crate::wire::peers::{self, NodeInfo};
 use crate::wire::v1::ServerHealth;
@@ -64,7 +64,7 @@ pub(crate) struct NodeState {
     /// When this node last knew a leader, or was started.
     pub(crate) led_at: locks::Mutex<Instant>,
     pub(crate) inbound: Inbound,
-    pub(crate) vitals: Arc<Vitals>,
+    pub(crate) health_state: Arc<HealthState>,
     damage: Arc<Damage>,
 }
 
@@ -73,13 +73,13 @@ impl NodeState {
         config: NodeConfig,
         limits: NodeLimits,
         kafka: KafkaAddresses,
-        vitals: Arc<Vitals>,
+        health_state: Arc<HealthState>,
         thread: TaskThread,
     ) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
         let channels = Arc::new(Channels::new(tls, thread.runtime().clone()));
         NodeState {
-            damage: Arc::new(Damage::new(&config.dir, vitals.scrub.clone())),
+            damage: Arc::new(Damage::new(&config.dir, health_state.scrub.clone())),
             config,
             limits,
             peer_table: Arc::new(PeerTable::new(limits.compatible_with)),
@@ -96,7 +96,7 @@ impl NodeState {
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
             inbound: Inbound::default(),
-            vitals,
+            health_state,
         }
     }
 
@@ -190,7 +190,7 @@ impl NodeState {
         let max_record_bytes = self.config.log.max_record_bytes;
         let sequencer =
             Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk))
-                .with_waits(Arc::clone(&self.vitals.waits));
+                .with_waits(Arc::clone(&self.health_state.waits));
         let receiving = Arc::default();
         let lags = Arc::default();
         let member = Member { consensus, links, sequencer, receiving, disk, lags };
@@ -292,13 +292,13 @@ impl NodeState {
 
     /// What the status shows of this node besides its problems.
     pub(crate) fn health(&self, node_id: u64) -> Option<ServerHealth> {
-        let report = self.vitals.report(node_id)?;
+        let report = self.health_state.report(node_id)?;
         Some(ServerHealth { wants_vote: Some(self.config.wants_vote), ..report })
     }
 
     /// The problems that only this node can see. A read may have found damage in the WAL before the scrub has.
     fn problems(&self, member: &Member) -> Vec<String> {
-        let mut problems = self.vitals.problems();
+        let mut problems = self.health_state.problems();
         let of_wal = member.consensus.replica().wal_fault().map(|fault| fault.message);
         problems.extend(of_wal.filter(|message| !problems.contains(message)));
         let catalog = member.consensus.replica().catalog();
@@ -315,7 +315,7 @@ impl NodeState {
 
     /// Exchanges gossip with the node at `address`.
     pub(crate) async fn gossip_with(&self, address: &str) -> Result<NodeInfo, Status> {
-        let mut client = self.channels.to(address, Lane::Heartbeat)?;
+        let mut client = self.channels.to(address, ChannelKind::Heartbeat)?;
         let gossip = timeout(GOSSIP_TIMEOUT, client.meet(self.describe())).await;
         let late = |_| Status::deadline_exceeded(format!("no response within {GOSSIP_TIMEOUT:?}"));
         let info = gossip.map_err(late)??.into_inner();

@@ -33,7 +33,7 @@ use crate::locks::Mutex;
 use crate::log::copies::restore::{CopiedLog, MAX_PAUSE, RestoreStep};
 use crate::log::node::replica::{Growth, compress_round};
 use crate::log::{CatalogError, Change, GroupChange, LogError, LogId, LogName, TransactionChange};
-use crate::service::vitals::{RequestWait, Waits};
+use crate::service::health::{RequestWait, Waits};
 use crate::service::{Records, ServiceError};
 
 /// With this many rounds in flight, requests accumulate, here and in the router's queue. A round that is full

@@ -11,7 +11,7 @@ use tonic::{Response, Status};
 
 use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::peer_table::MAX_SILENCE;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::{Checkpoint, Extent, LogCopy, Replica};
@@ -469,7 +469,7 @@ impl Member {
         peer: u64,
         call: impl FnOnce(PeersClient<Channel>, Option<Route>) -> F,
     ) -> Result<T, Status> {
-        let response = call(self.client(peer, Lane::Entries)?, Some(self.links.route(peer)));
+        let response = call(self.client(peer, ChannelKind::Entries)?, Some(self.links.route(peer)));
         let response = tokio::select! {
             biased;
             // Without that peer the quorum needs this node, so the copy must not wait for the timeout.

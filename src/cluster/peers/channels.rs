@@ -36,9 +36,9 @@ const MAX_FRAME_BYTES: u32 = 128 << 10;
 /// The longest message. The longest batch takes about half of it.
 pub(crate) const MAX_MESSAGE_BYTES: usize = 72 << 20;
 
-/// A connection's purpose. Each peer has one connection per lane, so that heartbeats never queue behind records.
+/// A connection's purpose. Each peer has one connection of each kind, so that heartbeats never queue behind records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Lane {
+pub(crate) enum ChannelKind {
     /// Heartbeats, votes and gossip.
     Heartbeat,
     /// Log replication.
@@ -55,7 +55,7 @@ pub(crate) struct Channels {
     tls: Option<Arc<ClientTls>>,
     /// Runs all connections, whichever task opens them.
     runtime: Handle,
-    open: Mutex<HashMap<(String, Lane), Channel>>,
+    open: Mutex<HashMap<(String, ChannelKind), Channel>>,
 }
 
 impl Channels {
@@ -64,13 +64,17 @@ impl Channels {
     }
 
     /// An RPC client for the node at `address`.
-    pub(crate) fn to(&self, address: &str, lane: Lane) -> Result<PeersClient<Channel>, Status> {
+    pub(crate) fn to(
+        &self,
+        address: &str,
+        channel_kind: ChannelKind,
+    ) -> Result<PeersClient<Channel>, Status> {
         let mut open = self.open.lock();
-        let channel = match open.get(&(address.to_owned(), lane)) {
+        let channel = match open.get(&(address.to_owned(), channel_kind)) {
             Some(channel) => channel.clone(),
             None => {
                 let channel = self.connect(address)?;
-                open.insert((address.to_owned(), lane), channel.clone());
+                open.insert((address.to_owned(), channel_kind), channel.clone());
                 channel
             }
         };
@@ -124,7 +128,7 @@ mod tests {
         let resolved = closed.local_addr().expect("an address");
         let name = format!("localhost:{}", resolved.port());
         let channels = Channels::new(None, Handle::current());
-        let mut client = channels.to(&name, Lane::Heartbeat).expect("an address");
+        let mut client = channels.to(&name, ChannelKind::Heartbeat).expect("an address");
         let status = client.meet(NodeInfo::default()).await.expect_err("nobody listens");
         assert_eq!(status.code(), tonic::Code::Unavailable);
         for part in [format!("{name} ("), resolved.to_string(), "Connection refused".to_owned()] {

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::locks::Mutex;
 use crate::log::node::replica::DamageObserver;
 use crate::log::{LogError, LogId, LogName};
-use crate::service::vitals::ScrubState;
+use crate::service::health::ScrubState;
 use crate::wire::peers::{NodeInfo, Repair};
 
 #[derive(Debug)]

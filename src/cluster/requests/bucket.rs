@@ -5,7 +5,7 @@ use std::sync::Weak;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::{from_rejection, no_leader, to_rejection};
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::service::{BucketAction, BucketStatus, ServiceError, serve_bucket_request};
 use crate::wire::peers::{BucketRequest, BucketResponse};
 
@@ -18,7 +18,7 @@ pub(crate) async fn ask_leader(
     if leader == member.id() {
         return serve_here(state, action).await;
     }
-    let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
+    let mut client = member.client(leader, ChannelKind::Clients).map_err(|_| no_leader())?;
     let route = Some(member.links.route(leader));
     let request = BucketRequest {
         route,

@@ -8,7 +8,7 @@ use tonic::Code;
 use super::router::LEADER_WAIT;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::raft::{ChangeError, Changed};
 use crate::wire::peers::{self, ChangeRequest, NodeInfo, change_request::Change};
 
@@ -87,7 +87,8 @@ async fn send(member: &Member, leader: u64, change: Change) -> Changed {
     if leader == member.id() {
         return member.change(change).await;
     }
-    let mut client = member.client(leader, Lane::Clients).map_err(|_| ChangeError::NotLeader)?;
+    let mut client =
+        member.client(leader, ChannelKind::Clients).map_err(|_| ChangeError::NotLeader)?;
     let request = ChangeRequest { route: Some(member.links.route(leader)), change: Some(change) };
     // A leader that hangs doesn't close its connections.
     let replaced = async {

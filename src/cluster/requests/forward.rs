@@ -14,7 +14,7 @@ use tonic::Streaming;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::{Outcome, from_response};
 use crate::cluster::member::request::LeaderRequest;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
 use crate::cluster::raft::Consensus;
 use crate::log::Offset;
@@ -40,7 +40,7 @@ pub(crate) struct Forward {
 impl Forward {
     /// Opens a stream to the leader. `None` if it doesn't respond.
     pub(crate) async fn open(member: &Member, leader: u64) -> Option<Forward> {
-        let mut client = member.client(leader, Lane::Clients).ok()?;
+        let mut client = member.client(leader, ChannelKind::Clients).ok()?;
         let (requests, mut unsent) = mpsc::channel(MAX_UNSENT);
         let messages = stream::poll_fn(move |context| unsent.poll_recv(context));
         // The leader responds before the first request, so a failure up to here has sent nothing.

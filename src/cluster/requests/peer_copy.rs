@@ -7,7 +7,7 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use crate::cluster::member::local_member::Member;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::log::{Frames, LogError, LogId, Offset, Outcomes, PackStatus, RecordOutcome};
 use crate::service::{Chunk, Record, ScanLimits};
 use crate::wire::channel::Channel;
@@ -33,7 +33,7 @@ pub(crate) fn peers(member: &Member) -> Vec<u64> {
 /// read it.
 pub(crate) async fn read_from_peer(member: &Member, log: LogId, offset: Offset) -> Option<Chunk> {
     for peer in peers(member) {
-        let Ok(mut client) = member.client(peer, Lane::Clients) else { continue };
+        let Ok(mut client) = member.client(peer, ChannelKind::Clients) else { continue };
         let route = Some(member.links.route(peer));
         let request = RecordRequest { route, offset: offset.0, log: log.0 };
         let records = match timeout(RPC_TIMEOUT, client.get_record(request)).await {
@@ -64,7 +64,7 @@ pub(crate) async fn scan_from_peer(
     let end = limits.end.unwrap_or(rest.end).min(rest.end).min(start.plus(MAX_OFFSETS));
     let mut readable_at = None;
     for peer in peers(member) {
-        let Ok(mut client) = member.client(peer, Lane::Entries) else { continue };
+        let Ok(mut client) = member.client(peer, ChannelKind::Entries) else { continue };
         let route = Some(member.links.route(peer));
         let request = FramesRequest {
             route,
@@ -144,7 +144,7 @@ fn first_chunk(frames: &Frames, outcomes: &Outcomes, limits: ScanLimits) -> Opti
     let mut n_bytes = 0;
     for record in frames.records() {
         let record = record?;
-        match outcomes.fate(record.transaction()) {
+        match outcomes.record_outcome(record.transaction()) {
             RecordOutcome::Committed => {}
             RecordOutcome::Aborted => continue,
             RecordOutcome::Undecided => return None,

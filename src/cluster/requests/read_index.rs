@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::no_leader;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::log::LogError;
 use crate::service::ServiceError;
 
@@ -98,7 +98,7 @@ async fn request_read_index(member: &Member) -> Option<u64> {
     if leader == member.id() {
         return member.consensus.read_index().await.ok();
     }
-    let mut client = member.client(leader, Lane::Clients).ok()?;
+    let mut client = member.client(leader, ChannelKind::Clients).ok()?;
     let response = client.get_read_index(member.links.route(leader)).await;
     response.ok().map(|response| response.into_inner().index)
 }

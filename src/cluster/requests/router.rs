@@ -18,7 +18,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::LeaderRequest;
 use crate::log::{Appended, Durability};
-use crate::service::vitals::RequestWait;
+use crate::service::health::RequestWait;
 use crate::service::{AppendSpan, AppendStats, Meter, Receipt, Ticket};
 use crate::telemetry::TraceContext;
 

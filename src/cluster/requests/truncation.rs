@@ -4,7 +4,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::{from_rejection, no_leader};
 use crate::cluster::member::request::from_log;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::log::node::replica::AppliedLog;
 use crate::log::{Offset, RemovalKind};
 use crate::service::{LogRef, ServiceError};
@@ -41,7 +41,7 @@ pub(crate) async fn truncate_at(
     if leader == member.id() {
         return truncate_as_leader(state, member, (log.name.clone(), log.id), offset).await;
     }
-    let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
+    let mut client = member.client(leader, ChannelKind::Clients).map_err(|_| no_leader())?;
     let route = Some(member.links.route(leader));
     let request = TruncateRequest { route, offset: offset.0, log: from_log(&log.name, log.id) };
     let response = client.truncate(request).await.map_err(|_| no_leader())?.into_inner();

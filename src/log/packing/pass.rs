@@ -274,9 +274,9 @@ impl<'a> PackPass<'a> {
                 if record.offset >= limit {
                     break;
                 }
-                let fate = outcomes.fate(record.transaction());
-                let key = record.key.filter(|_| fate == RecordOutcome::Committed);
-                if fate == RecordOutcome::Undecided {
+                let record_outcome = outcomes.record_outcome(record.transaction());
+                let key = record.key.filter(|_| record_outcome == RecordOutcome::Committed);
+                if record_outcome == RecordOutcome::Undecided {
                     limit = record.offset;
                 } else if key.is_some_and(|key| !keys.insert(key, record.offset)) {
                     limit = record.offset;
@@ -493,7 +493,7 @@ impl Filter {
     /// Whether the record is aborted, has a successor in the map, or is a delete marker that is due to be purged.
     /// Purging a marker raises `purged_to` in the new pack's `head`.
     fn removes(&self, record: &RecordRef<'_>, head: &mut PackHead) -> bool {
-        if self.outcomes.fate(record.transaction()) == RecordOutcome::Aborted {
+        if self.outcomes.record_outcome(record.transaction()) == RecordOutcome::Aborted {
             // The last record before the limit stays, because a backup compares it with its own.
             return record.offset.next() < self.limits.limit;
         }

@@ -59,7 +59,7 @@ impl View {
         if offset < outcomes.complete_from() {
             return Err(self.out_of_range(offset));
         }
-        Ok(match outcomes.fate(number) {
+        Ok(match outcomes.record_outcome(number) {
             RecordOutcome::Committed => ReadAction::Show,
             RecordOutcome::Aborted => ReadAction::Skip,
             RecordOutcome::Undecided if self.visibility().damage().is_some() => ReadAction::Unknown,

@@ -65,7 +65,7 @@ impl Scan {
         let from = offset_at_time(&self.view, timestamp_us)?.max(self.position());
         let mut scan = Scan::new(&self.view, from)?;
         while let Some(record) = scan.next_record().transpose()? {
-            if outcomes.fate(record.transaction()) != RecordOutcome::Aborted
+            if outcomes.record_outcome(record.transaction()) != RecordOutcome::Aborted
                 && let Some(found) = find(&record)
             {
                 return Ok(Some(found));

@@ -190,7 +190,7 @@ impl Visibility {
     /// Whether readers have to wait at records with this number. After damage they get an error instead.
     fn waits_for(&self, number: u64) -> bool {
         !self.is_damaged.load(Ordering::Acquire)
-            && matches!(self.outcomes.load().fate(number), RecordOutcome::Undecided)
+            && matches!(self.outcomes.load().record_outcome(number), RecordOutcome::Undecided)
     }
 
     fn publish(&self, inputs: &mut Inputs) {

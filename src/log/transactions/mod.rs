@@ -2,7 +2,7 @@
 //!
 //! A log gives each transaction that it joins a number, counting from 1, and each frame of that transaction carries the
 //! number. The catalog says which numbers are open, and has the newest aborts. The log's file `outcomes` has the older
-//! aborts. Together they decide the fate of every record:
+//! aborts. Together they decide the outcome of every record:
 //!
 //! 1. A record is undecided if its number is open, or not below the next number.
 //! 2. It is aborted if the catalog or the file lists its number.

@@ -1,4 +1,4 @@
-//! The outcomes of a log's transactions in memory, and the rule that decides the fate of a record.
+//! The outcomes of a log's transactions in memory, and the rule that decides the outcome of a record.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -44,8 +44,8 @@ pub(crate) struct Outcomes {
 }
 
 impl Outcomes {
-    /// The fate of a record with this number. A record outside of transactions has the number 0.
-    pub(crate) fn fate(&self, number: u64) -> RecordOutcome {
+    /// The outcome of a record with this number. A record outside of transactions has the number 0.
+    pub(crate) fn record_outcome(&self, number: u64) -> RecordOutcome {
         if number == 0 {
             RecordOutcome::Committed
         } else if number >= self.numbers.next() || self.numbers.joined_at(number).is_some() {
@@ -110,14 +110,15 @@ impl Outcomes {
     pub(crate) fn is_newer_than(&self, catalog: &Numbers) -> bool {
         self.numbers.next() > catalog.next()
             || self.numbers.n_aborts() > catalog.n_aborts()
-            || catalog.open().any(|(number, _)| self.fate(number) != RecordOutcome::Undecided)
+            || catalog.open().any(|(number, _)| self.record_outcome(number) != RecordOutcome::Undecided)
             // A timeout may have aborted a committed transaction, because an outdated catalog called it open.
             || catalog.unsaved_aborts().any(|number| self.has_committed(number))
     }
 
     /// Whether a transaction is known to have committed. A lower number may be an abort that was dropped.
     pub(in crate::log) fn has_committed(&self, number: u64) -> bool {
-        number >= self.complete_from_number && self.fate(number) == RecordOutcome::Committed
+        number >= self.complete_from_number
+            && self.record_outcome(number) == RecordOutcome::Committed
     }
 
     /// These outcomes as they are saved for a log with these offsets: the aborts that wait get the log's end, and those

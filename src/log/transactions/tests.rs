@@ -1,4 +1,4 @@
-//! The rule for a record's fate, as aborts move from the catalog to the file and are dropped there.
+//! The rule for a record's outcome, as aborts move from the catalog to the file and are dropped there.
 
 use super::*;
 use crate::log::types::Offset;
@@ -16,8 +16,8 @@ fn numbers(outcomes: &[Option<TransactionOutcome>]) -> Numbers {
 const COMMIT: Option<TransactionOutcome> = Some(TransactionOutcome::Commit);
 const ABORT: Option<TransactionOutcome> = Some(TransactionOutcome::Abort);
 
-fn fates(outcomes: &Outcomes) -> [RecordOutcome; 5] {
-    [0, 1, 2, 3, 4].map(|number| outcomes.fate(number))
+fn record_outcomes(outcomes: &Outcomes) -> [RecordOutcome; 5] {
+    [0, 1, 2, 3, 4].map(|number| outcomes.record_outcome(number))
 }
 
 #[test]
@@ -31,13 +31,13 @@ fn a_record_has_the_same_fate_before_and_after_its_abort_moves_from_the_catalog_
         RecordOutcome::Undecided,
     ];
     let known = Outcomes::default().following(&catalog);
-    assert_eq!((fates(&known), known.stable_limit()), (expected, Some(Offset(3))));
+    assert_eq!((record_outcomes(&known), known.stable_limit()), (expected, Some(Offset(3))));
 
     let file = Outcomes::decode(&known.folded(Offset(0)..Offset(6)).encode().unwrap()).unwrap();
     catalog.apply(&NumberEdit::Forget(vec![2]));
-    assert_eq!(fates(&file), expected);
-    assert_eq!(fates(&file.following(&catalog)), expected);
-    assert_eq!(fates(&known.following(&catalog)), expected);
+    assert_eq!(record_outcomes(&file), expected);
+    assert_eq!(record_outcomes(&file.following(&catalog)), expected);
+    assert_eq!(record_outcomes(&known.following(&catalog)), expected);
 }
 
 #[test]

@@ -403,7 +403,7 @@ mod tests {
 
     const REQUEST: AclRequest =
         AclRequest { subject: "bob", object: "mine", action: Action::Produce };
-    const PATIENCE: Duration = Duration::from_secs(30);
+    const MAX_WAIT: Duration = Duration::from_secs(30);
 
     fn evaluator() -> Evaluator {
         let model = Model::parse(DEFAULT_MODEL).expect("a model");
@@ -433,7 +433,7 @@ mod tests {
             tokio::spawn(async move { served.send(()) });
             asked.verdict_for_server(REQUEST)
         });
-        let other = others.recv_timeout(PATIENCE);
+        let other = others.recv_timeout(MAX_WAIT);
         drop(cache);
         assert_eq!(other, Ok(()), "the evaluation holds up the worker");
         assert_eq!(runtime.block_on(verdict).expect("no panic"), AclVerdict::AllowedBy(0));

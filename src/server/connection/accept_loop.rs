@@ -23,7 +23,7 @@ use super::slot_holder::SlotHolder;
 use crate::platform::has_hung_up;
 use crate::server::limits::warnings::LimitWarnings;
 use crate::server::{ServerConfig, Shutdown};
-use crate::service::vitals::Waits;
+use crate::service::health::Waits;
 use crate::telemetry::ConnectionMetrics;
 
 /// How often the server checks whether the client of a waiting connection is still there.

@@ -78,8 +78,8 @@ pub(super) fn access(path: &str) -> Option<RequiredAccess> {
 }
 
 /// The trailers of a stream whose caller has lost the permission to read it.
-pub(super) fn trailers(refusal: &AccessError) -> Option<HeaderMap<HeaderValue>> {
+pub(super) fn trailers(rejection: &AccessError) -> Option<HeaderMap<HeaderValue>> {
     let mut trailers = HeaderMap::new();
-    of_denial(refusal).add_header(&mut trailers).ok()?;
+    of_denial(rejection).add_header(&mut trailers).ok()?;
     Some(trailers)
 }

@@ -230,10 +230,10 @@ impl Calls {
             certificate: client.certificate.as_ref(),
         };
         // Checking a password or an ACL may have to wait for its turn.
-        let _wait = self.logs.vitals.waits.begin_request();
+        let _wait = self.logs.health_state.waits.begin_request();
         let caller = self.admission.admit(needed, name.as_deref(), remote, request);
         let caller = caller.map_err(|denial| match denial {
-            Denial::Refused(refusal) => reject(of_denial(&refusal)),
+            Denial::Refused(rejection) => reject(of_denial(&rejection)),
             Denial::BadName(error) => reject(status(&error)),
             Denial::Busy => reject(too_many_logins()),
         })?;
@@ -252,8 +252,8 @@ impl Calls {
 impl Admitted {
     /// Subjects the body of a response to the call's memory, permission and deadline.
     fn guard(self, mut response: Response, took: Duration) -> Response {
-        if let Some(Err(refusal)) = self.caller.as_ref().map(|it| it.confirm_response(took)) {
-            response = of_denial(&refusal).into_http();
+        if let Some(Err(rejection)) = self.caller.as_ref().map(|it| it.confirm_response(took)) {
+            response = of_denial(&rejection).into_http();
         }
         if let Some(memory) = self.response_memory {
             response = response.map(|body| memory.attach_to(body));

@@ -262,9 +262,14 @@ impl v1::logs_server::Logs for LogService {
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::CheckRestoreResponse> {
-        restore::check(self.logs.set()?, &self.logs.vitals.producers, &self.admission, request)
-            .await
-            .map(Response::new)
+        restore::check(
+            self.logs.set()?,
+            &self.logs.health_state.producers,
+            &self.admission,
+            request,
+        )
+        .await
+        .map(Response::new)
     }
 
     async fn set_cursors(
@@ -399,9 +404,9 @@ impl v1::logs_server::Logs for LogService {
         Ok(Response::new(v1::GetHealthResponse {
             restores: restores.into_iter().map(restore).collect(),
             nodes: self.logs.set()?.backend.health_of_nodes(),
-            server: self.logs.vitals.report(0),
-            problems: self.logs.vitals.problems_without_damage(),
-            damage: self.logs.vitals.damage(|name| caller.may_see(name)),
+            server: self.logs.health_state.report(0),
+            problems: self.logs.health_state.problems_without_damage(),
+            damage: self.logs.health_state.damage(|name| caller.may_see(name)),
         }))
     }
 

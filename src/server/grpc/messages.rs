@@ -212,9 +212,9 @@ impl<B> LimitedBody<B> {
     /// Called when no bytes have arrived. Returns an error if they are late, or the caller's session is revoked.
     fn wait(&mut self, context: &mut Context<'_>) -> Poll<Status> {
         if let Some(lease) = &mut self.lease
-            && let Poll::Ready(refusal) = lease.poll_revoked(context)
+            && let Poll::Ready(rejection) = lease.poll_revoked(context)
         {
-            return Poll::Ready(of_denial(&refusal));
+            return Poll::Ready(of_denial(&rejection));
         }
         if self.may_be_silent() {
             return Poll::Pending;

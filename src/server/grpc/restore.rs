@@ -10,7 +10,7 @@ use crate::server::admission::{Action, Admission, Need};
 use crate::server::caller::Caller;
 use crate::service::Logs;
 use crate::service::audit::Event;
-use crate::service::vitals::Producers;
+use crate::service::health::Producers;
 use crate::wire::v1;
 
 pub(super) async fn begin(

@@ -63,8 +63,8 @@ pub(super) async fn startupz(
     problem(&app, app.logs.default_log().err()).map_or(Ok(OK), Err)
 }
 
-fn problem(app: &App, refusal: Option<ServiceError>) -> Option<Problem> {
-    let problem = Problem::not_ready(refusal?);
+fn problem(app: &App, rejection: Option<ServiceError>) -> Option<Problem> {
+    let problem = Problem::not_ready(rejection?);
     Some(if app.has_brief_health { problem.brief() } else { problem })
 }
 

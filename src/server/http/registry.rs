@@ -104,7 +104,7 @@ pub(super) fn is_open(path: &str) -> bool {
 /// Whether a tool asks for the bare address, to learn whether a registry is there.
 pub(super) fn is_probe(app: &App, request: &Request) -> bool {
     // HAProxy's check sends OPTIONS by default.
-    app.logs.vitals.has_registry
+    app.logs.health_state.has_registry
         && matches!(*request.method(), Method::GET | Method::HEAD | Method::OPTIONS)
         && request.uri().path() == "/"
         && request.body().is_end_stream()

@@ -175,7 +175,7 @@ impl Router {
 }
 
 fn is_for_registry(app: &App, request: &Request) -> bool {
-    app.logs.vitals.has_registry && registry::has_path(request.uri().path())
+    app.logs.health_state.has_registry && registry::has_path(request.uri().path())
 }
 
 /// Waits for a response, but rejects the request as soon as its caller's session ends.
@@ -208,7 +208,7 @@ fn admit(
 
     // The welcome page has no data, and leads to the console's login.
     let is_open = (app.has_console && welcome::is_visit(request))
-        || (app.logs.vitals.has_registry && registry::is_open(request.uri().path()));
+        || (app.logs.health_state.has_registry && registry::is_open(request.uri().path()));
     let access = if is_open {
         RequiredAccess::Open
     } else if registry::is_probe(app, request) {
@@ -224,7 +224,7 @@ fn admit(
         certificate: client.certificate.as_ref(),
     };
     // Checking a password or an ACL may have to wait for its turn.
-    let _wait = app.logs.vitals.waits.begin_request();
+    let _wait = app.logs.health_state.waits.begin_request();
     let caller = app.admission.admit(access, name.as_deref(), remote, request);
     let caller = caller.map_err(Problem::from)?;
     let log_id = context::log_id(request).map_err(Problem::from)?;

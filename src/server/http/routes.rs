@@ -48,7 +48,7 @@ pub(in crate::server) fn router(
     resources.extend(has_console.then(console::resources).unwrap_or_default());
     let metrics = parts.metrics;
     let app = app(parts);
-    if app.logs.vitals.has_registry {
+    if app.logs.health_state.has_registry {
         resources.extend(registry::resources(&start_registry(&app)));
     }
     let mut api = openapi::Document::openapi();

@@ -15,7 +15,7 @@ use super::broker::Broker;
 use crate::log::Catalog;
 
 /// How long after AddOffsetsToTxn the offsets may arrive. The client sends both requests within one call.
-const PATIENCE: Duration = Duration::from_secs(2);
+const MAX_WAIT: Duration = Duration::from_secs(2);
 
 /// The offsets that the last AddOffsetsToTxn of a connection has announced, until they are checked.
 #[derive(Default)]
@@ -34,7 +34,7 @@ impl AwaitedOffsets {
     pub(super) fn begin(&mut self, broker: &Broker, transactional_id: String, group: String) {
         self.0 = cached_catalog(broker).and_then(|catalog| {
             let started_us = catalog.transaction(&transactional_id)?.open.as_ref()?.started_us;
-            let deadline = Instant::now() + PATIENCE;
+            let deadline = Instant::now() + MAX_WAIT;
             Some(Announcement { transactional_id, started_us, group, deadline })
         });
     }

@@ -20,11 +20,12 @@ use crate::server::limits::permits::n_permits;
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::server::rejection_log::RejectionLog;
 use crate::service::LogRegistry;
-pub(crate) use crate::service::kafka_settings::topic_settings::TopicDefaults;
-use crate::service::vitals::RequestWait;
+use crate::service::health::RequestWait;
 use crate::telemetry::{FetchMetrics, MethodMetrics, Metrics, Protocol};
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::NONE;
+
+pub(crate) use crate::service::kafka_settings::topic_settings::TopicDefaults;
 
 /// The protocol's name in metrics and messages.
 pub(in crate::server) const PROTOCOL: &str = Protocol::Kafka.as_str();
@@ -216,6 +217,6 @@ impl Broker {
 
     /// Counts a request as waiting until the result is dropped, so that the status shows it if it hangs.
     pub(super) fn begin_wait(&self) -> RequestWait {
-        self.logs.vitals.waits.begin_request()
+        self.logs.health_state.waits.begin_request()
     }
 }

@@ -48,7 +48,7 @@ use crate::server::connection::slot_holder::SlotHolder;
 use crate::server::limits::byte_budget::{ByteBudget, Reservation};
 use crate::server::limits::response_budget::ResponseReservation;
 use crate::server::rejection_log::RejectedRequest;
-use crate::service::vitals::ProducedTopics;
+use crate::service::health::ProducedTopics;
 use crate::wire::kafka::api_key::ApiKey;
 use crate::wire::kafka::error_code::{self as code, Failure};
 use crate::wire::kafka::reader::{Malformed, Reader};
@@ -150,7 +150,7 @@ pub(in crate::server) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
         frames: FrameReader::new(&broker.request_budget, broker.config.body_read_timeout),
         in_flight: VecDeque::new(),
         unacknowledged: Arc::default(),
-        produced: broker.logs.vitals.producers.connect(opened.number, client.address),
+        produced: broker.logs.health_state.producers.connect(opened.number, client.address),
         watched: Watched::default(),
         fetch_session: FetchSession::default(),
         awaited_offsets: AwaitedOffsets::default(),

@@ -107,8 +107,8 @@ impl PartitionRead {
         let write = move |scan| write_all(scan, stored, writer);
         let fetched = match self.log.with_cold_scan(self.from, write).await? {
             Some(ColdAttempt::Done(fetched)) => fetched,
-            Some(ColdAttempt::Waiting(arrival)) => {
-                Fetched { download: Some(arrival), ..Fetched::nothing(self.from) }
+            Some(ColdAttempt::Waiting(pending)) => {
+                Fetched { download: Some(pending), ..Fetched::nothing(self.from) }
             }
             None => return self.read_chunk().await,
         };

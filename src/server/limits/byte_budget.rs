@@ -247,8 +247,8 @@ mod tests {
         let mut second = Reservation::default();
         budget.resize(&mut first, 4).expect("all are free");
         budget.grow(&mut first, 3).expect("6 are free");
-        let refusal = budget.resize(&mut second, 4).expect_err("3 are free");
-        assert_eq!(refusal.number("waiting_bytes"), Some(7), "{refusal}");
+        let rejection = budget.resize(&mut second, 4).expect_err("3 are free");
+        assert_eq!(rejection.number("waiting_bytes"), Some(7), "{rejection}");
         budget.resize(&mut first, 6).expect("less than before");
         budget.resize(&mut second, 4).expect("4 are free");
         budget.grow(&mut second, 1).expect_err("none is free");

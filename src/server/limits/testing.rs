@@ -14,7 +14,7 @@ use crate::service::{Batch, LocalLogSetConfig, LogRegistry, NewRecord};
 use crate::testing::standalone::LocalLogSet;
 
 /// The time after which a test fails, whatever it waits for.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(30);
+pub(crate) const MAX_WAIT: Duration = Duration::from_secs(30);
 
 /// The name of the named log.
 pub(crate) const LOG: &str = "large";

@@ -8,7 +8,7 @@ use super::pacer::{LOOK_INTERVAL, Pacer};
 use crate::log::{
     CheckDepth, Log, LogEntry, LogError, Offset, OwnStore, SegmentInfo, SegmentVerdict,
 };
-use crate::service::vitals::Finding;
+use crate::service::health::Finding;
 
 /// What a segment counts towards the rate besides its bytes. It bounds the CPU time for thousands of small logs.
 pub(super) const SEGMENT_COST_BYTES: u64 = 64 << 10;

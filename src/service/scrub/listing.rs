@@ -6,7 +6,7 @@ use crate::error::StableCode;
 use crate::log::{CatalogError, LogEntry, LogError, Offset, SegmentInfo};
 use crate::service::ServiceError;
 use crate::service::backend::LogTable;
-use crate::service::vitals::Finding;
+use crate::service::health::Finding;
 
 #[derive(Debug, Default)]
 pub(super) struct SegmentListing {

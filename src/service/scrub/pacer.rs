@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use super::listing::{SegmentListing, logs_of};
 use crate::service::backend::LogTable;
-use crate::service::vitals::ScrubState;
+use crate::service::health::ScrubState;
 
 /// The bounds of the rate, in bytes a second. The upper one covers 9 TiB in a week.
 pub(super) const MIN_RATE: u64 = 256 << 10;

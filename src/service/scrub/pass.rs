@@ -9,7 +9,7 @@ use super::listing::{SegmentListing, logs_of};
 use super::pacer::{LOOK_INTERVAL, MAX_RATE, MIN_RATE, Pacer};
 use crate::log::{CatalogError, FileDamage, LogEntry, LogError, Offset};
 use crate::service::backend::LogTable;
-use crate::service::vitals::{Finding, ScrubPosition, ScrubState};
+use crate::service::health::{Finding, ScrubPosition, ScrubState};
 use crate::text::time::now_us;
 
 /// A server that has just started has clients and peers to catch up with. A short interval shortens this delay.

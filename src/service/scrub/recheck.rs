@@ -8,7 +8,7 @@ use super::listing::logs_of;
 use super::pacer::Pacer;
 use crate::log::{LogError, Offset};
 use crate::service::backend::LogTable;
-use crate::service::vitals::{Finding, ScrubState};
+use crate::service::health::{Finding, ScrubState};
 
 /// Reads the segment of a finding on the calling thread, and clears the finding if the segment is sound.
 pub(crate) fn check_again(

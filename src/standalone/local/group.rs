@@ -9,8 +9,8 @@ use std::sync::atomic::Ordering;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
+use super::open_log::OpenLog;
 use super::pool::Job;
-use super::slot::Slot;
 use crate::locks::Mutex;
 use crate::log::producers::LoadedTable;
 use crate::log::{Appended, Durability, Log, LogError, Offset, SyncPolicy, WriteBuffer};
@@ -67,8 +67,13 @@ impl GroupWriter {
         GroupWriter { task, load: SyncLoad::default() }
     }
 
-    pub(super) fn write(&self, slot: &Arc<Slot>, mut jobs: Vec<Job>, buffer: &mut WriteBuffer) {
-        let _writing = match slot.gate.enter(&slot.name) {
+    pub(super) fn write(
+        &self,
+        open_log: &Arc<OpenLog>,
+        mut jobs: Vec<Job>,
+        buffer: &mut WriteBuffer,
+    ) {
+        let _writing = match open_log.gate.enter(&open_log.name) {
             Ok(writing) => writing,
             Err(rejection) => {
                 let results = vec![Err(rejection.into()); jobs.len()];
@@ -78,29 +83,29 @@ impl GroupWriter {
 
         let commit = AppendSpan::commit(jobs.iter_mut().map(|job| &mut job.ticket.span));
         let mut unanswered = Some((jobs, commit));
-        let opened = slot.with_log(|log| {
-            slot.check_cursors(log)?;
+        let opened = open_log.with_log(|log| {
+            open_log.check_cursors(log)?;
             let Some((jobs, commit)) = unanswered.take() else { return Ok(()) };
-            let mut write = || commit.in_scope(|| append(log, slot, &jobs, buffer));
+            let mut write = || commit.in_scope(|| append(log, open_log, &jobs, buffer));
             let syncs = log.config().sync == SyncPolicy::Always
                 || jobs.iter().any(|job| {
                     job.append.producer.is_some_and(|(claim, _)| claim.transaction != 0)
                 });
             let results = if syncs { self.load.count(write) } else { write() };
             drop(commit);
-            slot.producers.save_if_first(log);
+            open_log.producers.save_if_first(log);
 
             debug_assert!(
                 results.iter().flatten().all(|receipt| is_as_durable_as_told(log, receipt)),
                 "a power cut would take acknowledged records"
             );
             tracing::debug!(batches = jobs.len(), "appended a group");
-            self.send((jobs, results, slot.meter.clone()));
+            self.send((jobs, results, open_log.meter.clone()));
 
-            slot.publish(log);
-            if slot.producers.save_if_due(log) {
+            open_log.publish(log);
+            if open_log.producers.save_if_due(log) {
                 // The sync may have failed.
-                slot.publish(log);
+                open_log.publish(log);
             }
             Ok(())
         });
@@ -122,20 +127,21 @@ impl GroupWriter {
 
 fn append(
     log: &Log,
-    slot: &Slot,
+    open_log: &OpenLog,
     jobs: &[Job],
     buffer: &mut WriteBuffer,
 ) -> Vec<Result<Receipt, ServiceError>> {
     let rules = TopicRules {
-        requires_keys: slot.requires_keys.load(Ordering::Relaxed),
-        times: slot.owner.time_rules(slot),
+        requires_keys: open_log.requires_keys.load(Ordering::Relaxed),
+        times: open_log.owner.time_rules(open_log),
         stores_batches: true,
     };
-    let Written { plans, results, failure } =
-        slot.producers.with_table(log, |table| decide_and_write(log, table, rules, jobs, buffer));
+    let Written { plans, results, failure } = open_log
+        .producers
+        .with_table(log, |table| decide_and_write(log, table, rules, jobs, buffer));
     if failure.is_some() {
         // The table lists batches that were never stored.
-        slot.producers.forget();
+        open_log.producers.forget();
     }
     let receipt = |appended, is_duplicate| Ok(Receipt { appended, is_duplicate });
     let outcome = |plan| match plan {

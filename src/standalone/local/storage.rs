@@ -6,19 +6,19 @@ use tokio::sync::watch;
 use tokio::task;
 
 use super::group::GroupWriter;
+use super::open_log::OpenLog;
 use super::pool::Pool;
-use super::slot::Slot;
 use crate::log::LogError;
 use crate::service::ServiceError;
 use crate::service::appends::queue::{LocalLogConfig, QueueBudget};
 use crate::service::disk::{DiskLevel, TemporaryBytes};
+use crate::service::health::DiskWaits;
 use crate::service::periodic::Background;
-use crate::service::vitals::DiskWaits;
 
 #[derive(Debug)]
 pub(crate) struct Storage {
     pub(super) budget: QueueBudget,
-    pub(super) pool: Pool<Slot>,
+    pub(super) pool: Pool<OpenLog>,
     pub(crate) disk: watch::Sender<DiskLevel>,
     pub(crate) temporary: TemporaryBytes,
     pub(crate) background: Background,
@@ -30,9 +30,9 @@ impl Storage {
         let writer = GroupWriter::start();
         let waits = DiskWaits::default();
         let of_writes = waits.clone();
-        let write = move |slot: &_, group, buffer: &mut _| {
+        let write = move |open_log: &_, group, buffer: &mut _| {
             let _wait = of_writes.begin();
-            writer.write(slot, group, buffer)
+            writer.write(open_log, group, buffer)
         };
         Ok(Storage {
             budget: QueueBudget::new(config),

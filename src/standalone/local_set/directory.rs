@@ -10,13 +10,12 @@ use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogConfig, LogError, LogId, LogName, LogReader,
     LogSet, LogSettings, Numbers, Offset, SyncPolicy, TimeRules,
 };
-use crate::service::LocalLogSetConfig;
-use crate::service::ServedBucket;
+use crate::service::health::{DiskWaits, ScrubState};
 use crate::service::meter::Meter;
-use crate::service::vitals::{DiskWaits, ScrubState};
-use crate::standalone::local::slot::{Slot, SlotOwner};
+use crate::service::{LocalLogSetConfig, ServedBucket};
+use crate::standalone::local::open_log::{OpenLog, OpenLogOwner};
 
-/// The state of the directory that slots share. It doesn't own the slots.
+/// The state of the directory that `OpenLog`s share. It doesn't own the `OpenLog`s.
 #[derive(Debug)]
 pub(super) struct Directory {
     pub(super) logs: LogSet,
@@ -27,7 +26,7 @@ pub(super) struct Directory {
     pub(super) producer_budget: Arc<ProducerBudget>,
     pub(super) bucket: OnceLock<Arc<ServedBucket>>,
     pub(super) scrub: OnceLock<Arc<ScrubState>>,
-    open: OpenLogs<Slot>,
+    open: OpenLogs<OpenLog>,
 }
 
 impl Directory {
@@ -123,11 +122,11 @@ impl Directory {
     }
 }
 
-impl SlotOwner for Directory {
-    fn open(&self, slot: &Slot) -> Result<Log, LogError> {
+impl OpenLogOwner for Directory {
+    fn open(&self, open_log: &OpenLog) -> Result<Log, LogError> {
         let catalog = self.catalog()?;
-        let entry = catalog.find_stored(&slot.name, Some(slot.id))?;
-        match self.logs.open_entry(entry, self.config_of(&entry.settings, &slot.meter)) {
+        let entry = catalog.find_stored(&open_log.name, Some(open_log.id))?;
+        match self.logs.open_entry(entry, self.config_of(&entry.settings, &open_log.meter)) {
             // A damaged log fails to open only if it has no store at all.
             Err(LogError::Damaged { dir, .. }) => {
                 Err(CatalogError::LogMissing { name: entry.name.to_string(), dir }.into())
@@ -136,8 +135,8 @@ impl SlotOwner for Directory {
         }
     }
 
-    fn peek(&self, slot: &Slot) -> Result<LogReader, LogError> {
-        self.logs.catalog().read(self.catalog()?.find_stored(&slot.name, Some(slot.id))?)
+    fn peek(&self, open_log: &OpenLog) -> Result<LogReader, LogError> {
+        self.logs.catalog().read(self.catalog()?.find_stored(&open_log.name, Some(open_log.id))?)
     }
 
     fn latest_catalog(&self) -> Result<Arc<Catalog>, LogError> {
@@ -161,8 +160,8 @@ impl SlotOwner for Directory {
         Directory::commit(self, change)
     }
 
-    fn rewind_cursors(&self, slot: &Slot, log: &Log) -> Result<(), LogError> {
-        self.logs.catalog().rewind_cursors(&slot.name, slot.id, log)
+    fn rewind_cursors(&self, open_log: &OpenLog, log: &Log) -> Result<(), LogError> {
+        self.logs.catalog().rewind_cursors(&open_log.name, open_log.id, log)
     }
 
     fn bucket(&self) -> Option<&Arc<ServedBucket>> {
@@ -179,21 +178,25 @@ impl SlotOwner for Directory {
         self.served.is_durable()
     }
 
-    fn forget_aborts(&self, slot: &Slot, numbers: Vec<u64>) {
+    fn forget_aborts(&self, open_log: &OpenLog, numbers: Vec<u64>) {
         // If this change fails, the next save repeats it.
-        drop(self.served.submit(vec![Change::ForgetAborts(slot.name.clone(), slot.id, numbers)]));
+        drop(self.served.submit(vec![Change::ForgetAborts(
+            open_log.name.clone(),
+            open_log.id,
+            numbers,
+        )]));
     }
 
-    fn numbers(&self, slot: &Slot) -> Option<Numbers> {
-        Some(self.cached()?.find_stored(&slot.name, Some(slot.id)).ok()?.numbers.clone())
+    fn numbers(&self, open_log: &OpenLog) -> Option<Numbers> {
+        Some(self.cached()?.find_stored(&open_log.name, Some(open_log.id)).ok()?.numbers.clone())
     }
 
-    fn open_logs(&self) -> &OpenLogs<Slot> {
+    fn open_logs(&self) -> &OpenLogs<OpenLog> {
         &self.open
     }
 
-    fn time_rules(&self, slot: &Slot) -> TimeRules {
-        let catalog = slot.label().and_then(|_| self.cached());
-        catalog.map(|catalog| catalog.time_rules(&slot.name)).unwrap_or_default()
+    fn time_rules(&self, open_log: &OpenLog) -> TimeRules {
+        let catalog = open_log.label().and_then(|_| self.cached());
+        catalog.map(|catalog| catalog.time_rules(&open_log.name)).unwrap_or_default()
     }
 }

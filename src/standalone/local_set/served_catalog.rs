@@ -10,7 +10,7 @@ use std::{io, iter, thread};
 use tokio::sync::oneshot;
 
 use crate::log::{Ballast, Catalog, CatalogFile, Change, Changed, LogError, TransactionChange};
-use crate::service::vitals::DiskWaits;
+use crate::service::health::DiskWaits;
 
 /// The catalog of a directory, for its server.
 #[derive(Debug)]

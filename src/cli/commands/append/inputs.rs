@@ -213,7 +213,7 @@ impl InputReader {
 // that stops must not take a byte that it won't store, or leave half of a line behind.
 
 /// How long a stop may go unnoticed, and how long it waits for the rest of a line.
-const PATIENCE: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
+const MAX_WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
 
 /// An input that ends with its current line once the command is stopping.
 pub(super) struct PipeInput {
@@ -237,7 +237,7 @@ impl Read for PipeInput {
             if is_stopping && !self.is_in_line {
                 return Ok(0);
             }
-            let n_ready = poll(&mut [PollFd::new(&self.file, PollFlags::IN)], Some(&PATIENCE))?;
+            let n_ready = poll(&mut [PollFd::new(&self.file, PollFlags::IN)], Some(&MAX_WAIT))?;
             if n_ready == 0 && is_stopping {
                 return Ok(0);
             } else if n_ready == 0 {

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::run::{Run, is_signal};
 use crate::backup::kafka::{
-    ComparedGroup, ComparedPartition, ComparedTopic, Comparison, KafkaPass, Lanes, SourceCluster,
+    ComparedGroup, ComparedPartition, ComparedTopic, Comparison, KafkaPass, SourceCluster, Workers,
     final_check,
 };
 use crate::backup::{BackupError, Options, open_backup};
@@ -136,12 +136,12 @@ impl KafkaRun {
     ) -> anyhow::Result<()> {
         self.config.notes.iter().for_each(|note| run.context.note(note));
         let failed = |error| run.failure(&error);
-        let lanes = &Lanes::new(&self.config, &run.stop).map_err(failed)?;
+        let workers = &Workers::new(&self.config, &run.stop).map_err(failed)?;
         let source =
-            SourceCluster::new(lanes.client(), options, self.follows, run).map_err(failed)?;
+            SourceCluster::new(workers.client(), options, self.follows, run).map_err(failed)?;
         let backup = &open_backup(path, options, Offset(0)).map_err(failed)?;
         let session = run.session(backup, path, options);
-        let mut pass = KafkaPass::new(session, lanes, source, self.follows).map_err(failed)?;
+        let mut pass = KafkaPass::new(session, workers, source, self.follows).map_err(failed)?;
 
         let result =
             run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), self.follows, out);
@@ -159,7 +159,7 @@ impl KafkaRun {
             return result;
         }
 
-        let comparison = match self.compare(&pass, lanes, is_stopped).map_err(failed) {
+        let comparison = match self.compare(&pass, workers, is_stopped).map_err(failed) {
             Ok(comparison) => comparison,
             Err(failure) if checks_final => return Err(failure.into()),
             Err(failure) if is_signal(&failure) => {
@@ -184,13 +184,13 @@ impl KafkaRun {
     fn compare(
         &self,
         pass: &KafkaPass<'_>,
-        lanes: &Lanes,
+        workers: &Workers,
         is_stopped: bool,
     ) -> Result<Comparison, BackupError> {
         if !is_stopped {
-            return pass.compare(lanes.client());
+            return pass.compare(workers.client());
         }
-        // The signal has ended all calls of the lanes' clients.
+        // The signal has ended all calls of the workers' clients.
         let mut config = self.config.clone();
         config.retry_for = RETRY_AFTER_SIGNAL;
         config.contact_for = RETRY_AFTER_SIGNAL;

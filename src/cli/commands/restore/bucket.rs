@@ -98,7 +98,7 @@ impl BucketArgs {
             return Err(self.unconfirmed(url).into());
         }
 
-        let bucket = self.credentials.open_patiently(url)?;
+        let bucket = self.credentials.open_with_retries(url)?;
         let dir = &context.root;
         backup::prepare_restore(dir)?;
 

@@ -18,7 +18,7 @@ use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::{flush_stderr, is_stdout_full};
 use crate::cli::system::running_server::RunningServer;
 use crate::error::StableCode;
-use crate::service::vitals::Vitals;
+use crate::service::health::HealthState;
 
 const STDOUT_RETRY: Duration = Duration::from_millis(100);
 
@@ -36,7 +36,7 @@ pub(super) struct BoundAddresses {
 }
 
 impl BoundAddresses {
-    pub(super) fn of(ports: &Ports, vitals: &Vitals) -> Result<BoundAddresses, Failure> {
+    pub(super) fn of(ports: &Ports, health_state: &HealthState) -> Result<BoundAddresses, Failure> {
         let address = |listener: Option<&TcpListener>| {
             let address = listener.map(TcpListener::local_addr).transpose();
             address.map(|address| address.map(|address| address.to_string())).map_err(|error| {
@@ -44,9 +44,9 @@ impl BoundAddresses {
             })
         };
         let http = address(ports.clients.http.as_ref())?.unwrap_or_default();
-        let scheme = if vitals.tls.is_some() { "https" } else { "http" };
+        let scheme = if health_state.tls.is_some() { "https" } else { "http" };
         Ok(BoundAddresses {
-            registry: vitals.has_registry.then(|| format!("{scheme}://{http}")),
+            registry: health_state.has_registry.then(|| format!("{scheme}://{http}")),
             http,
             grpc: address(ports.clients.grpc.as_ref())?.unwrap_or_default(),
             external_grpc: address(ports.external_grpc.as_ref())?,

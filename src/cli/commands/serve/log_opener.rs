@@ -13,7 +13,7 @@ use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
 use crate::error::StableCode;
 use crate::log::{Log, LogConfig, LogError, Purpose};
-use crate::service::vitals::ScrubState;
+use crate::service::health::ScrubState;
 use crate::service::{
     DiskWatch, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
     ServiceError, disk_figures,

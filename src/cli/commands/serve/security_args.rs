@@ -18,7 +18,7 @@ use crate::security::{
     TokenConfig, Users, Verifier,
 };
 use crate::server::Protection;
-use crate::service::vitals::Safeguards;
+use crate::service::health::Safeguards;
 
 /// TLS, authentication and authorization.
 #[derive(Args, Clone, Debug)]

@@ -114,9 +114,9 @@ impl Health {
         Health { word, detail: None, is_good: true }
     }
 
-    /// The state of a server. `refusal` is the reason if it rejects appends.
-    pub(super) fn of_server(refusal: Option<String>) -> Health {
-        match refusal {
+    /// The state of a server. `rejection` is the reason if it rejects appends.
+    pub(super) fn of_server(rejection: Option<String>) -> Health {
+        match rejection {
             None => Health::good("ready"),
             detail => Health { word: "read_only", detail, is_good: false },
         }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use tonic::{Code, Status};
 
-use crate::cluster::logs::frontend::Frontend;
+use crate::cluster::logs::cluster_backend::ClusterBackend;
 use crate::cluster::requests::peer_copy::{self, lacks_record};
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{AppliedLog, Protection, RepairError, Replica, SegmentRepair};
@@ -28,19 +28,19 @@ enum RepairSource {
 
 /// Repairs the segment that holds `offset`. Returns the size of the frames that peers have sent for it.
 pub(in crate::cluster) async fn repair_segment(
-    frontend: &Arc<Frontend>,
+    backend: &Arc<ClusterBackend>,
     log: LogId,
     offset: Offset,
 ) -> Result<u64, RepairError> {
     let mut rewriter = Rewriter {
-        frontend: Arc::clone(frontend),
-        log: frontend.member.consensus.replica().log(log).ok_or(RepairError::Changed)?,
-        temporary: frontend.member.disk.temporary.for_another_file(),
+        backend: Arc::clone(backend),
+        log: backend.member.consensus.replica().log(log).ok_or(RepairError::Changed)?,
+        temporary: backend.member.disk.temporary.for_another_file(),
         fetched_bytes: 0,
         unresponsive: Vec::new(),
     };
     let mut peers =
-        Vec::from_iter(peer_copy::peers(&frontend.member).into_iter().map(RepairSource::Peer));
+        Vec::from_iter(peer_copy::peers(&backend.member).into_iter().map(RepairSource::Peer));
     let own_first = [&[RepairSource::Own], &peers[..]].concat();
     let mut result = rewriter.rewrite_with_earlier(offset, &own_first).await;
     for _ in 0..peers.len() {
@@ -53,7 +53,7 @@ pub(in crate::cluster) async fn repair_segment(
         peers.rotate_left(1);
     }
     let Err(error) = result else { return Ok(rewriter.fetched_bytes) };
-    rewriter.blocking(move |it| Err(explain(&it.frontend, &it.log, offset, error))).await
+    rewriter.blocking(move |it| Err(explain(&it.backend, &it.log, offset, error))).await
 }
 
 /// Lets a peer change places with the first peer.
@@ -68,7 +68,7 @@ fn prefer(order: &mut [RepairSource], source: RepairSource) {
 /// Rewrites segments of one log. Its clones go to the threads that may block.
 #[derive(Clone)]
 struct Rewriter {
-    frontend: Arc<Frontend>,
+    backend: Arc<ClusterBackend>,
     log: Arc<AppliedLog>,
     temporary: TemporaryBytes,
     fetched_bytes: u64,
@@ -78,7 +78,7 @@ struct Rewriter {
 
 impl Rewriter {
     fn replica(&self) -> &Replica {
-        self.frontend.member.consensus.replica()
+        self.backend.member.consensus.replica()
     }
 
     /// Rewrites a segment. If the peer has purged delete markers from it, this first replaces the earlier segments that
@@ -139,7 +139,7 @@ impl Rewriter {
             caught_up?;
             let repaired = repair.finish(&mut *it)?;
             let protection = |open: &Log, entry: &LogEntry, limit: Offset| {
-                find_protection(&it.frontend, open, entry, limit)
+                find_protection(&it.backend, open, entry, limit)
             };
             it.replica().commit_repair(&it.log, repaired, now_us(), &protection)
         })
@@ -147,7 +147,7 @@ impl Rewriter {
     }
 
     async fn catch_up(&self) -> Result<(), RepairError> {
-        self.frontend.wait_for_read_index().await.map_err(of_read_index)
+        self.backend.wait_for_read_index().await.map_err(of_read_index)
     }
 
     /// Adds the next part from the first source that has one which fits. If that is a peer, it becomes the first of the
@@ -169,7 +169,7 @@ impl Rewriter {
             let of_peer = match fetched {
                 Ok(of_peer) => of_peer,
                 Err(status) => {
-                    let lacks_it = |peer| lacks_record(&self.frontend.member, peer, &status);
+                    let lacks_it = |peer| lacks_record(&self.backend.member, peer, &status);
                     is_lost &= matches!(source, RepairSource::Peer(peer) if lacks_it(peer));
                     causes += &format!(" ({}: {})", self.name_of(source), status.message());
                     continue;
@@ -208,7 +208,7 @@ impl Rewriter {
     /// The failure if every member has answered that it lacks the next part.
     fn loss(&self, repair: &SegmentRepair) -> RepairError {
         let missing = repair.missing();
-        let server = self.frontend.state.config.grpc_address.as_deref().unwrap_or("ADDRESS");
+        let server = self.backend.state.config.grpc_address.as_deref().unwrap_or("ADDRESS");
         let restore = if self.log.name.is_default() {
             "if a backup or a bucket has it, restore the cluster from there".to_owned()
         } else {
@@ -234,7 +234,7 @@ impl Rewriter {
         min_compacted_to: Offset,
     ) -> Result<Option<Frames>, Status> {
         let RepairSource::Peer(peer) = source else { return Ok(None) };
-        let member = &self.frontend.member;
+        let member = &self.backend.member;
         let fetched =
             peer_copy::fetch_for_repair(member, peer, self.log.id, range, min_compacted_to).await;
         match &fetched {
@@ -266,9 +266,9 @@ impl Rewriter {
 
     fn name_of(&self, source: RepairSource) -> String {
         let RepairSource::Peer(peer) = source else {
-            return self.frontend.state.config.name.clone();
+            return self.backend.state.config.name.clone();
         };
-        self.frontend.member.consensus.peer(peer).unwrap_or_default().name
+        self.backend.member.consensus.peer(peer).unwrap_or_default().name
     }
 
     async fn blocking<T: Send + 'static>(
@@ -284,7 +284,7 @@ impl Rewriter {
 impl PassControl for Rewriter {
     /// A snapshot needs the disk and the network more, and may replace the segment anyway.
     fn check(&mut self, _: PackProgress) -> ControlFlow<()> {
-        if self.frontend.member.receiving.is_copying() {
+        if self.backend.member.receiving.is_copying() {
             ControlFlow::Break(())
         } else {
             ControlFlow::Continue(())
@@ -292,8 +292,8 @@ impl PassControl for Rewriter {
     }
 
     fn free_bytes(&mut self) -> u64 {
-        let table = &*self.frontend.table;
-        free_bytes_for_pack(table, &self.frontend.state.config.dir, table.lacks_space())
+        let table = &*self.backend.table;
+        free_bytes_for_pack(table, &self.backend.state.config.dir, table.lacks_space())
     }
 
     fn set_temporary_bytes(&mut self, n_bytes: u64) {
@@ -305,12 +305,12 @@ impl PassControl for Rewriter {
 
 /// What keeps a pass from compacting the log up to `limit` now, if anything does.
 pub(super) fn find_protection(
-    frontend: &Frontend,
+    backend: &ClusterBackend,
     open: &Log,
     entry: &LogEntry,
     limit: Offset,
 ) -> Result<Option<Protection>, LogError> {
-    let state = &frontend.state;
+    let state = &backend.state;
     if limit_of_compaction(open, entry, limit, state.limits.hold_bytes)? < limit {
         let is_young = entry.settings.first_within_lag(open, now_us())? < limit;
         let last = Offset(limit.0 - 1);
@@ -331,17 +331,17 @@ pub(super) fn of_read_index(error: ServiceError) -> RepairError {
 
 /// Adds what the log's settings and the disk say about a failed repair of the segment that holds `offset`. Blocks.
 pub(super) fn explain(
-    frontend: &Frontend,
+    backend: &ClusterBackend,
     log: &Arc<AppliedLog>,
     offset: Offset,
     error: RepairError,
 ) -> RepairError {
     let explained = match &error {
-        RepairError::PeersBehind(limit) => why_peers_stay_behind(frontend, log, *limit),
-        RepairError::NoSpace(pack_bytes) => space_to_free(frontend, *pack_bytes),
+        RepairError::PeersBehind(limit) => why_peers_stay_behind(backend, log, *limit),
+        RepairError::NoSpace(pack_bytes) => space_to_free(backend, *pack_bytes),
         RepairError::Failed(failure) if failure.is_full_disk() => {
             let segment = log.segments().into_iter().rfind(|it| it.base_offset <= offset);
-            space_to_free(frontend, segment.map_or(0, |it| it.store_bytes))
+            space_to_free(backend, segment.map_or(0, |it| it.store_bytes))
         }
         _ => None,
     };
@@ -350,24 +350,24 @@ pub(super) fn explain(
 
 /// `None` if the peers' next pass can compact up to `limit`. They have the same settings and holds as this node.
 fn why_peers_stay_behind(
-    frontend: &Frontend,
+    backend: &ClusterBackend,
     log: &Arc<AppliedLog>,
     limit: Offset,
 ) -> Option<RepairError> {
-    let replica = frontend.member.consensus.replica();
+    let replica = backend.member.consensus.replica();
     let catalog = replica.catalog();
     let entry = catalog.find(&log.name, Some(log.id)).ok()?;
     if !entry.settings.compact {
         return Some(RepairError::CompactionOff { topic: log.name.topic_name() });
     }
-    let protection = replica.with_log(log, |open| find_protection(frontend, open, entry, limit));
+    let protection = replica.with_log(log, |open| find_protection(backend, open, entry, limit));
     protection.ok()?.map(RepairError::PeersHeldBack)
 }
 
 /// `None` if the disk seems to have the space, as when a quota is in the way.
-fn space_to_free(frontend: &Frontend, pack_bytes: u64) -> Option<RepairError> {
+fn space_to_free(backend: &ClusterBackend, pack_bytes: u64) -> Option<RepairError> {
     // The size is an estimate, and a pack adds a header to each block.
     let with_margin = pack_bytes.saturating_add(pack_bytes / 16);
-    let n_bytes = bytes_to_free_for_pack(&*frontend.table, &frontend.state.config.dir, with_margin);
+    let n_bytes = bytes_to_free_for_pack(&*backend.table, &backend.state.config.dir, with_margin);
     (n_bytes > 0).then_some(RepairError::MustFree(n_bytes))
 }

@@ -14,7 +14,7 @@ use tonic::{Response, Status};
 
 use super::check_quorum::CheckQuorum;
 use super::in_flight::SentRange;
-use crate::cluster::peers::channels::{Channels, Lane};
+use crate::cluster::peers::channels::{ChannelKind, Channels};
 use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
@@ -46,13 +46,13 @@ impl Links {
         &self,
         id: u64,
         peer: &Peer,
-        lane: Lane,
+        channel_kind: ChannelKind,
     ) -> Result<PeersClient<Channel>, Status> {
         if let Some(reason) = self.peer_table.block_reason_between(id, self.from) {
             return Err(Status::failed_precondition(reason));
         }
         let address = self.peer_table.address(id);
-        self.channels.to(address.as_ref().unwrap_or(&peer.address), lane)
+        self.channels.to(address.as_ref().unwrap_or(&peer.address), channel_kind)
     }
 
     pub(crate) fn route(&self, to: u64) -> Route {
@@ -73,13 +73,16 @@ pub(crate) struct Link {
     pub(crate) links: Links,
     pub(crate) to: u64,
     pub(crate) peer: Peer,
-    /// The lane of `stream_append`: entries or heartbeats.
-    pub(crate) lane: Lane,
+    /// The kind of `stream_append`: entries or heartbeats.
+    pub(crate) channel_kind: ChannelKind,
 }
 
 impl Link {
-    pub(crate) fn client(&self, lane: Lane) -> Result<PeersClient<Channel>, Unreachable<Types>> {
-        self.links.to(self.to, &self.peer, lane).map_err(unreachable)
+    pub(crate) fn client(
+        &self,
+        channel_kind: ChannelKind,
+    ) -> Result<PeersClient<Channel>, Unreachable<Types>> {
+        self.links.to(self.to, &self.peer, channel_kind).map_err(unreachable)
     }
 
     pub(crate) fn route(&self) -> Route {
@@ -92,7 +95,7 @@ impl Link {
         is_pre_vote: bool,
         option: &RPCOption,
     ) -> Result<VoteResponse<Types>, RPCError<Types>> {
-        let mut client = self.client(Lane::Heartbeat)?;
+        let mut client = self.client(ChannelKind::Heartbeat)?;
         let request = messages::from_vote_request(request, is_pre_vote, self.route());
         let response =
             with_timeout(option.hard_ttl(), client.vote(request)).await.map_err(unreachable)?;
@@ -189,7 +192,7 @@ impl Links {
         range: &Range<u64>,
         term: Option<u64>,
     ) -> Result<Vec<EntryOf<Types>>, Status> {
-        let mut client = self.to(id, &Peer::default(), Lane::Entries)?;
+        let mut client = self.to(id, &Peer::default(), ChannelKind::Entries)?;
         let request = EntriesRequest {
             route: Some(self.route(id)),
             start: range.start,

@@ -20,7 +20,7 @@ use tonic::{Response, Status, Streaming};
 
 use super::in_flight::{InFlightRequests, SentRange};
 use super::links::{ENTRIES_TIMEOUT, Link, Links, unreachable, with_timeout};
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::keepalive::{self, is_keepalive};
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::messages;
@@ -34,11 +34,11 @@ impl RaftNetworkFactory<Types> for Links {
     type Network = Link;
 
     async fn new_client(&mut self, to: u64, peer: &Peer) -> Link {
-        Link { links: self.clone(), to, peer: peer.clone(), lane: Lane::Entries }
+        Link { links: self.clone(), to, peer: peer.clone(), channel_kind: ChannelKind::Entries }
     }
 
     async fn new_heartbeat_client(&mut self, to: u64, peer: &Peer) -> Link {
-        Link { lane: Lane::Heartbeat, ..self.new_client(to, peer).await }
+        Link { channel_kind: ChannelKind::Heartbeat, ..self.new_client(to, peer).await }
     }
 }
 
@@ -54,7 +54,7 @@ impl RaftNetworkV2<Types> for Link {
         if !self.links.quorum.sends_heartbeats() {
             return Err(Unreachable::from_string("no quorum responds, so heartbeats pause").into());
         }
-        let mut client = self.client(Lane::Heartbeat)?;
+        let mut client = self.client(ChannelKind::Heartbeat)?;
         let sent = SentRange::of(&request);
         let causes = &self.links.peer_table.leader_causes;
         let request = messages::from_append(request, self.route(), causes).map_err(unreachable)?;
@@ -70,7 +70,7 @@ impl RaftNetworkV2<Types> for Link {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        if self.lane == Lane::Heartbeat {
+        if self.channel_kind == ChannelKind::Heartbeat {
             return stream_append_sequential(self, requests, option);
         }
         Box::pin(async {
@@ -110,7 +110,7 @@ impl RaftNetworkV2<Types> for Link {
         cancelled: impl Future<Output = ReplicationClosed> + Send + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let mut client = self.client(Lane::Entries)?;
+        let mut client = self.client(ChannelKind::Entries)?;
         let checkpoint = snapshot.snapshot.encode().map_err(Unreachable::from_string)?.into();
         let route = Some(self.route());
         let vote = Some(messages::from_vote(&vote));
@@ -130,7 +130,7 @@ impl RaftNetworkV2<Types> for Link {
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Types>, RPCError<Types>> {
-        let mut client = self.client(Lane::Heartbeat)?;
+        let mut client = self.client(ChannelKind::Heartbeat)?;
         let causes = &self.links.peer_table.leader_causes;
         let message = messages::from_transfer(&request, self.route(), causes);
         let response = with_timeout(option.hard_ttl(), client.take_over(message)).await;
@@ -177,7 +177,7 @@ where
         let (messages, mut unsent) = mpsc::unbounded_channel();
         let open = Arc::new(());
         let is_open = Arc::downgrade(&open);
-        let mut client = link.client(Lane::Entries)?;
+        let mut client = link.client(ChannelKind::Entries)?;
         // hyper would keep sending the channel's contents after the stream was dropped.
         let unsent = stream::poll_fn(move |context| match is_open.strong_count() {
             0 => Poll::Ready(None),

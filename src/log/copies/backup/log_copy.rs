@@ -592,10 +592,10 @@ impl SourceOutcomes {
         self.outcomes.complete_from()
     }
 
-    /// The fate of a record with this number according to the catalog, even if the log's file is newer.
-    pub(in crate::log) fn fate_in_cut(&self, number: u64) -> RecordOutcome {
+    /// The outcome of a record with this number according to the catalog, even if the log's file is newer.
+    pub(in crate::log) fn outcome_in_cut(&self, number: u64) -> RecordOutcome {
         if is_decided(&self.cut, number) {
-            self.outcomes.fate(number)
+            self.outcomes.record_outcome(number)
         } else {
             RecordOutcome::Undecided
         }
@@ -603,7 +603,7 @@ impl SourceOutcomes {
 
     /// Whether a record with this number is certain to be committed.
     pub(crate) fn is_committed(&self, number: u64) -> bool {
-        self.outcomes.fate(number) == RecordOutcome::Committed
+        self.outcomes.record_outcome(number) == RecordOutcome::Committed
     }
 }
 
@@ -713,7 +713,7 @@ impl LogCopy {
         let is_forgotten = |number: &u64| {
             has_gap
                 && *number < theirs.complete_from_number
-                && theirs.fate(*number) == RecordOutcome::Committed
+                && theirs.record_outcome(*number) == RecordOutcome::Committed
         };
         let forgotten = own.numbers().open().map(|(number, _)| number).filter(is_forgotten);
         // These aborts get the highest end, and are never dropped, since later runs may copy more of their records.

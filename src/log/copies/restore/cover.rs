@@ -73,14 +73,14 @@ impl ChunkReader<'_> {
         if number == 0 {
             return record.record_type != TYPE_LOST;
         }
-        match self.outcomes.fate_in_cut(number) {
+        match self.outcomes.outcome_in_cut(number) {
             RecordOutcome::Committed => true,
             RecordOutcome::Undecided => false,
             // A restored copy has aborted its open transactions, which the original may have committed. So the live
             // log has to confirm the abort, and only the same log has the same numbers.
             RecordOutcome::Aborted => {
                 live.id == self.log.entry.id
-                    && live.outcomes.fate_in_cut(number) == RecordOutcome::Aborted
+                    && live.outcomes.outcome_in_cut(number) == RecordOutcome::Aborted
             }
         }
     }

@@ -44,12 +44,12 @@ impl Conversion {
 
         let mut is_decided = true;
         let (mut head, bytes, count) = chunk_of(frames, start, &mut |record| {
-            let fate = match record.transaction() {
+            let record_outcome = match record.transaction() {
                 0 => RecordOutcome::Committed,
-                number => self.outcomes.fate_in_cut(number),
+                number => self.outcomes.outcome_in_cut(number),
             };
-            is_decided &= fate != RecordOutcome::Undecided;
-            fate == RecordOutcome::Committed
+            is_decided &= record_outcome != RecordOutcome::Undecided;
+            record_outcome == RecordOutcome::Committed
         })?;
         if !is_decided {
             return Err(rejected("have an open transaction below the stable offset").into());

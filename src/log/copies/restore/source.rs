@@ -279,12 +279,12 @@ impl ChunkReader<'_> {
 
     /// Whether a record is restored. Adds it to the tally.
     fn admit(&mut self, record: &RecordRef<'_>) -> bool {
-        let fate = match record.transaction() {
+        let record_outcome = match record.transaction() {
             0 => RecordOutcome::Committed,
-            number => self.outcomes.fate_in_cut(number),
+            number => self.outcomes.outcome_in_cut(number),
         };
         let tally = &mut self.tally;
-        match fate {
+        match record_outcome {
             _ if record.offset < tally.end => {}
             RecordOutcome::Committed => {
                 tally.n_records += 1;
@@ -294,7 +294,7 @@ impl ChunkReader<'_> {
             RecordOutcome::Undecided => tally.n_undecided += 1,
             RecordOutcome::Aborted => {}
         }
-        fate == RecordOutcome::Committed
+        record_outcome == RecordOutcome::Committed
     }
 }
 

@@ -76,10 +76,10 @@ fn an_offset_between_the_stable_offset_and_the_end_is_valid_and_has_nothing_yet(
 fn the_end_of_a_transaction_wakes_the_readers_that_wait_behind_it() {
     let scene = drawing();
     let reader = scene.reader();
-    let patience = Duration::from_secs(60);
+    let max_wait = Duration::from_secs(60);
     thread::scope(|scope| {
-        let own = scope.spawn(|| scene.log.wait_for(Offset(5), patience));
-        let other = scope.spawn(|| reader.wait_for(Offset(5), patience).unwrap());
+        let own = scope.spawn(|| scene.log.wait_for(Offset(5), max_wait));
+        let other = scope.spawn(|| reader.wait_for(Offset(5), max_wait).unwrap());
         scene.end("third", ABORT);
         assert!(own.join().unwrap() && other.join().unwrap());
     });
@@ -223,7 +223,11 @@ fn a_reader_with_a_removed_segment_open_never_shows_a_record_whose_abort_was_dro
     assert_eq!(scan.next_record().unwrap().unwrap().offset, Offset(0));
     scene.log.truncate_before(Offset(3)).unwrap();
     scene.save();
-    assert_eq!(scene.log.outcomes().fate(1), RecordOutcome::Committed, "the abort isn't dropped");
+    assert_eq!(
+        scene.log.outcomes().record_outcome(1),
+        RecordOutcome::Committed,
+        "the abort isn't dropped"
+    );
     let result = scan.next_record().unwrap();
     assert!(matches!(result, Err(LogError::OutOfRange { lowest: Offset(3), .. })), "{result:?}");
 }

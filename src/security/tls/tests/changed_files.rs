@@ -9,7 +9,7 @@ use tracing_subscriber::fmt::MakeWriter;
 
 use super::ca::{HOST, PemIdentity};
 use super::ca::{TestCa, TestDir, client, expired, server, set_mode, set_modified};
-use super::pair::{PATIENCE, connect};
+use super::pair::{MAX_WAIT, connect};
 use crate::security::tls::{IdentityFiles, Reloaded, ServerTls, TlsFiles};
 
 #[tokio::test]
@@ -215,6 +215,6 @@ async fn changed_files_are_noticed_without_a_call() {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, changed).await.expect("the new certificate");
+    tokio::time::timeout(MAX_WAIT, changed).await.expect("the new certificate");
     reloading.abort();
 }

@@ -16,7 +16,7 @@ use tonic::transport::Endpoint;
 use tower::Service;
 
 use super::ca::{HOST, TestCa, TestDir, server};
-use super::pair::PATIENCE;
+use super::pair::MAX_WAIT;
 use crate::security::tls::{Alpn, ClientTls, ClientTlsOptions, ConnectError, ServerTls};
 
 async fn listener() -> (TcpListener, Uri) {
@@ -33,7 +33,7 @@ fn serve(listener: TcpListener, tls: Arc<ServerTls>) {
     };
     tokio::spawn(async move {
         let (stream, _) = listener.accept().await.expect("a connection");
-        let accepted = tls.acceptor(Alpn::Http2).accept(stream, PATIENCE).await;
+        let accepted = tls.acceptor(Alpn::Http2).accept(stream, MAX_WAIT).await;
         let Ok(stream) = accepted else { return };
         let served = hyper::server::conn::http2::Builder::new(TokioExecutor::new())
             .serve_connection(TokioIo::new(stream), service_fn(response));
@@ -51,7 +51,7 @@ async fn tonic_connects_with_a_tls_connector() {
     serve(listener, tls);
     let client = dir.client(&ca, Some(&ca.client("root")));
     let endpoint = Endpoint::from(uri);
-    let connected = endpoint.connect_with_connector(client.connector(PATIENCE)).await;
+    let connected = endpoint.connect_with_connector(client.connector(MAX_WAIT)).await;
     let mut channel = connected.expect("a channel");
     poll_fn(|context| channel.poll_ready(context)).await.expect("ready for a call");
     channel.call(Request::<tonic::body::Body>::default()).await.expect("a response");
@@ -67,9 +67,9 @@ async fn a_server_of_http_1_is_asked_for_that() {
         let tls = dir.server(&ca.server(), None);
         let accepting = tokio::spawn(async move {
             let (stream, _) = listener.accept().await.expect("a connection");
-            tls.acceptor(Alpn::Http1).accept(stream, PATIENCE).await.is_ok()
+            tls.acceptor(Alpn::Http1).accept(stream, MAX_WAIT).await.is_ok()
         });
-        let connected = client.connector(PATIENCE).speaking(alpn).connect(&uri).await;
+        let connected = client.connector(MAX_WAIT).speaking(alpn).connect(&uri).await;
         assert_eq!(connected.is_ok(), fits, "{alpn:?}");
         assert_eq!(accepting.await.expect("no panic"), fits, "{alpn:?}");
     }
@@ -94,7 +94,7 @@ async fn the_certificate_has_to_name_the_host_unless_another_name_is_set() {
             server_name: names_host.then(|| HOST.to_owned()),
         };
         let client = Arc::new(ClientTls::load(options).expect("TLS"));
-        let connected = client.connector(PATIENCE).connect(&uri).await;
+        let connected = client.connector(MAX_WAIT).connect(&uri).await;
         assert_eq!(connected.is_ok(), expected, "{host} {names_host}");
     }
 }
@@ -107,11 +107,11 @@ async fn an_untrusted_server_causes_another_error_than_a_missing_one() {
     let client = dir.client(&ca, None);
     let (untrusted, uri) = listener().await;
     serve(untrusted, dir.server(&other.server(), None));
-    let error = error_of(&client, &uri, PATIENCE).await;
+    let error = error_of(&client, &uri, MAX_WAIT).await;
     assert!(error.to_string().contains("invalid peer certificate"), "{error}");
     let (gone, uri) = listener().await;
     drop(gone);
-    let error = error_of(&client, &uri, PATIENCE).await;
+    let error = error_of(&client, &uri, MAX_WAIT).await;
     assert!(matches!(error, ConnectError::Unreached(_)), "{error}");
 }
 
@@ -127,7 +127,7 @@ async fn a_server_without_tls_or_without_a_response_is_not_waited_for() {
         assert!(stream.read(&mut hello).await.expect("a hello") > 0);
         stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await.expect("a client");
     });
-    let error = error_of(&client, &uri, PATIENCE).await;
+    let error = error_of(&client, &uri, MAX_WAIT).await;
     assert!(matches!(error, ConnectError::Failed(_)), "{error}");
     let (_silent, uri) = listener().await;
     let error = error_of(&client, &uri, Duration::from_millis(50)).await;

@@ -10,7 +10,7 @@ use rustls::{ClientConfig, NamedGroup, ProtocolVersion, version};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, duplex};
 
 use super::ca::{PemIdentity, TestCa, TestDir};
-use super::pair::{PATIENCE, connect, connect_by};
+use super::pair::{MAX_WAIT, connect, connect_by};
 use crate::security::tls::load::provider;
 use crate::security::tls::pem::ca_certificates;
 use crate::security::tls::{AcceptError, Alpn, ServerTls, peer_subject};
@@ -86,7 +86,7 @@ async fn a_client_of_plain_http_is_told_from_a_broken_one() {
     ] {
         let (near, mut far) = duplex(1024);
         far.write_all(request.as_bytes()).await.expect("written");
-        let error = server.acceptor(alpn).accept(near, PATIENCE).await.expect_err("not TLS");
+        let error = server.acceptor(alpn).accept(near, MAX_WAIT).await.expect_err("not TLS");
         assert!(matches!(error, AcceptError::NotTls), "{error}");
         let mut response = Vec::new();
         far.read_to_end(&mut response).await.expect("an alert");
@@ -94,7 +94,7 @@ async fn a_client_of_plain_http_is_told_from_a_broken_one() {
     }
     let (near, far) = duplex(1024);
     drop(far);
-    let error = server.acceptor(Alpn::Http1).accept(near, PATIENCE).await.expect_err("gone");
+    let error = server.acceptor(Alpn::Http1).accept(near, MAX_WAIT).await.expect_err("gone");
     assert!(matches!(error, AcceptError::Failed(_)), "{error}");
 }
 

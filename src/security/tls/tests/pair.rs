@@ -11,7 +11,7 @@ use tokio_rustls::{client, server};
 use super::ca::HOST;
 use crate::security::tls::{AcceptError, Alpn, ClientTls, ServerTls};
 
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const MAX_WAIT: Duration = Duration::from_secs(60);
 
 /// Both ends of a connection.
 #[derive(Debug)]
@@ -42,7 +42,7 @@ pub(super) async fn connect_by(
     let acceptor = server.acceptor(Alpn::Http2);
     let connector = tokio_rustls::TlsConnector::from(client);
     let host = HOST.try_into().expect("a name");
-    let ends = tokio::join!(acceptor.accept(near, PATIENCE), connector.connect(host, far));
+    let ends = tokio::join!(acceptor.accept(near, MAX_WAIT), connector.connect(host, far));
     match ends {
         (Ok(server), Ok(client)) => Ok(Pair { server, client }),
         (server, client) => Err(HandshakeErrors { server: server.err(), client: client.err() }),

@@ -11,7 +11,7 @@ use crate::server::grpc::access::METHODS;
 use crate::server::grpc::call::{Calls, GrpcClientInfo};
 use crate::server::grpc::long_calls::LongCalls;
 use crate::server::grpc::services::calls;
-use crate::server::limits::testing::{LOG, LargeLogs, N_CURSORS, PATIENCE, Size};
+use crate::server::limits::testing::{LOG, LargeLogs, MAX_WAIT, N_CURSORS, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::telemetry::Metrics;
 use crate::wire::v1;
@@ -50,7 +50,7 @@ impl Server {
             let mut body = Body::new(self.calls.respond(request, &client).await.into_body());
             (body.frame().await.transpose().expect("a frame"), body)
         };
-        tokio::time::timeout(PATIENCE, response).await.expect(path)
+        tokio::time::timeout(MAX_WAIT, response).await.expect(path)
     }
 }
 

@@ -22,7 +22,7 @@ use crate::server::limits::byte_budget::Reservation;
 use crate::server::limits::record_check::{InvalidRecord, check_records};
 use crate::server::limits::timestamps::TimestampLimit;
 use crate::service::blocking::spawn_blocking;
-use crate::service::vitals::ProducedTopics;
+use crate::service::health::ProducedTopics;
 use crate::service::{
     Append, Batch, LogHandle, NewRecord, PendingAppend, Producer, Records, ServiceError,
     SubmitError, TopicRules,

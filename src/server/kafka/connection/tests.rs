@@ -9,7 +9,7 @@ use super::*;
 use crate::log::LogSettings;
 use crate::server::connection::connection_slots::ConnectionSlots;
 use crate::server::kafka::broker::{Endpoint, TopicDefaults};
-use crate::server::limits::testing::{LOG, LargeLogs, PATIENCE, Size};
+use crate::server::limits::testing::{LOG, LargeLogs, MAX_WAIT, Size};
 use crate::server::{ShutdownTrigger, shutdown};
 use crate::telemetry::Metrics;
 use crate::wire::kafka::request::FetchPartition;
@@ -90,13 +90,13 @@ impl Server {
 impl Sent {
     /// The length of the response, without reading it; `None` if the connection was closed.
     async fn length(&mut self) -> Option<usize> {
-        let length = timeout(PATIENCE, self.stream.read_u32()).await.expect("in time");
+        let length = timeout(MAX_WAIT, self.stream.read_u32()).await.expect("in time");
         length.ok().map(|length| length as usize)
     }
 
     async fn close(self) {
         drop(self.stream);
-        timeout(PATIENCE, self.served).await.expect("in time").expect("no panic");
+        timeout(MAX_WAIT, self.served).await.expect("in time").expect("no panic");
     }
 }
 
@@ -226,7 +226,7 @@ async fn fetches_hold_up_no_other_request_and_wait_briefly_while_memory_is_short
     assert!(server.send(ApiKey::Metadata, &names).await.length().await.is_some());
     held.truncate(held.len() / 2);
     let mut idle = server.send(ApiKey::Fetch, &fetch(END, 1000, 30_000)).await;
-    assert!(timeout(PATIENCE / 2, idle.length()).await.expect("a short wait").is_some());
+    assert!(timeout(MAX_WAIT / 2, idle.length()).await.expect("a short wait").is_some());
 }
 
 #[tokio::test]
@@ -269,7 +269,7 @@ async fn a_partition_is_looked_up_once_for_all_fetches() {
     let endpoint = Endpoint { address: "localhost:1".into(), is_external: false, security: None };
     let client =
         KafkaClientInfo { address: ([127, 0, 0, 1], 1).into(), endpoint, certificate: None };
-    let login = Login::new(&broker.admission, &client, PATIENCE);
+    let login = Login::new(&broker.admission, &client, MAX_WAIT);
     let header = Header::default();
     let call = call(broker, (&client, Opened::default()), &login, &header)
         .unwrap_or_else(|_| panic!("no login is needed"));
@@ -313,7 +313,7 @@ async fn waiting_fetches_count_their_partitions() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, is_counted).await.expect("the fetch reserves memory");
+    timeout(MAX_WAIT, is_counted).await.expect("the fetch reserves memory");
     let mut queued = server.send(ApiKey::Fetch, &fetch(END, 40_000, 0)).await;
     let mut small = server.send(ApiKey::Fetch, &fetch(END, 1000, 0)).await;
     assert!(small.length().await.is_some());

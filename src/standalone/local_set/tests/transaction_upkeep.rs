@@ -49,8 +49,9 @@ async fn retention_finds_the_time_of_an_aborted_record() {
     let client = server.init("t").await;
     client.send("a", 0, "aborted").await;
     client.abort().await.unwrap();
-    let slot = server.set.direct.slots.get(server.catalog().get(&name("a")).unwrap()).unwrap();
-    let times = slot.timestamps(&[Offset(0)]);
+    let open_log =
+        server.set.backend.log_table.get(server.catalog().get(&name("a")).unwrap()).unwrap();
+    let times = open_log.timestamps(&[Offset(0)]);
     assert!(matches!(times.as_deref(), Ok([Some(_)])), "NO TIME: {times:?}");
 }
 
@@ -87,9 +88,10 @@ async fn a_sealed_segment_with_an_open_transaction_is_no_reason_to_seal_again() 
     let server = Server::new().await;
     server.append("a", "before").await;
     server.init("t").await.send("a", 0, "open").await;
-    let slot = server.set.direct.slots.get(server.catalog().get(&name("a")).unwrap()).unwrap();
-    assert_eq!(compactable_to(&slot), Offset(1));
-    slot.changing(crate::log::Log::seal).unwrap();
+    let open_log =
+        server.set.backend.log_table.get(server.catalog().get(&name("a")).unwrap()).unwrap();
+    assert_eq!(compactable_to(&open_log), Offset(1));
+    open_log.changing(crate::log::Log::seal).unwrap();
     server.append("a", "behind").await;
-    assert_eq!(compactable_to(&slot), Offset(0));
+    assert_eq!(compactable_to(&open_log), Offset(0));
 }

@@ -222,8 +222,8 @@ async fn chunks_get_over_a_long_aborted_run_in_bounded_steps() {
 async fn metrics_show_what_is_open_and_how_transactions_have_ended() {
     let server = Server::new().await;
     let metrics = Metrics::new();
-    let direct = &server.set.direct;
-    crate::service::export_logs(&direct.slots, server.logs.backend.coordinator(), &metrics);
+    let backend = &server.set.backend;
+    crate::service::export_logs(&backend.log_table, server.logs.backend.coordinator(), &metrics);
     let client = server.init("t").await;
     client.send("a", 0, "value").await;
     client.commit().await.unwrap();

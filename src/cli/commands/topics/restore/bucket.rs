@@ -74,7 +74,7 @@ impl ChosenBucketState {
         topics: &[LogName],
         context: &Context,
     ) -> Result<ChosenBucketState, Failure> {
-        let bucket = args.credentials.open_patiently(url)?;
+        let bucket = args.credentials.open_with_retries(url)?;
         let runtime = runtime()?;
         let at = match args.at {
             Some(Time::Absolute(at)) => at,

@@ -19,7 +19,7 @@ use crate::wire::kafka::request::{ConsumerHeartbeat, MemberId};
 const MATCH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// How long a member may take to look up the name of a new topic. Java's consumer needs one Metadata request for that.
-const LOOKUP_PATIENCE: Duration = Duration::from_secs(3);
+const MAX_LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
 /// A ConsumerGroupHeartbeat request. Each `None` means "as before".
 #[derive(Clone, Debug, Default)]
@@ -275,7 +275,7 @@ impl Consumer {
     /// Whether the member has answered its assignment without some whole topics of its pattern, a while ago.
     /// Java's consumer never finds the name of such a topic if that was created again, and would block all changes.
     fn has_failed_to_look_up(&self, missing: &[AssignedPartition], now: Instant) -> bool {
-        let is_overdue = matches!(self.answer, Answer::Since(at) if at + LOOKUP_PATIENCE <= now);
+        let is_overdue = matches!(self.answer, Answer::Since(at) if at + MAX_LOOKUP_WAIT <= now);
         if self.has_acknowledged || !is_overdue {
             return false;
         }

@@ -17,7 +17,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
 use crate::cluster::member::request::LeaderRequest;
-use crate::cluster::peers::channels::Lane;
+use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::requests::read_index::ReadIndex;
 use crate::cluster::requests::router::{LEADER_WAIT, Router, Submission};
 use crate::cluster::runtime::machine::spawn_blocking;
@@ -33,7 +33,7 @@ use crate::telemetry::Metrics;
 use crate::wire::peers;
 use crate::wire::v1::RestoreDisk;
 
-pub(in crate::cluster) struct Frontend {
+pub(in crate::cluster) struct ClusterBackend {
     pub(in crate::cluster) state: Arc<NodeState>,
     pub(in crate::cluster) member: Member,
     pub(in crate::cluster) queue: Queue<Submission>,
@@ -53,12 +53,12 @@ pub(in crate::cluster) struct Frontend {
     threads: Background,
 }
 
-impl Frontend {
+impl ClusterBackend {
     pub(in crate::cluster) fn start(
         state: Arc<NodeState>,
         member: Member,
         metrics: Option<&Arc<Metrics>>,
-    ) -> Frontend {
+    ) -> ClusterBackend {
         let (queue, waiting) = Queue::new(&LocalLogConfig::default());
         let router =
             Mutex::new(Some(member.consensus.spawn(Router::new(member.clone()).run(waiting))));
@@ -81,7 +81,7 @@ impl Frontend {
             Meter::new(metrics),
             state.bucket.get().cloned(),
         ));
-        if let Some(scrub) = &state.vitals.scrub {
+        if let Some(scrub) = &state.health_state.scrub {
             disown_foreign_stores(&*table, scrub);
         }
 
@@ -93,7 +93,7 @@ impl Frontend {
 
         let read_index = ReadIndex::new(member.clone());
         let threads = Background::default();
-        Frontend {
+        ClusterBackend {
             state,
             member,
             queue,
@@ -145,7 +145,7 @@ impl Frontend {
         if self.state.is_removed() {
             return Err(LogError::Removed.into());
         }
-        let _wait = self.state.vitals.waits.begin_request();
+        let _wait = self.state.health_state.waits.begin_request();
         let rejection = self.health.borrow().rejection.clone();
         match rejection {
             Some(rejection) if rejection::is_final(&rejection) => Err(rejection),
@@ -216,7 +216,7 @@ impl Frontend {
     }
 }
 
-impl Drop for Frontend {
+impl Drop for ClusterBackend {
     /// Stops everything as a crash would, unless it was closed.
     fn drop(&mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
@@ -234,7 +234,7 @@ const MAX_PAUSE_AFTER_PACK: Duration = Duration::from_millis(100);
 const REPORT_TIME: Duration = Duration::from_secs(3);
 
 /// A node's part in a restore: it keeps the records from filling any node's disk, and from delaying other clients.
-impl Frontend {
+impl ClusterBackend {
     /// Submits a step of a restore. The applier syncs a pack while all other changes wait. If there are any, the
     /// response is delayed by as long as the pack has taken, so that their clients catch up before the next one.
     pub(super) async fn submit_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
@@ -279,7 +279,7 @@ impl Frontend {
         if leader == member.id() {
             return Ok(None);
         }
-        let mut client = member.client(leader, Lane::Clients).map_err(|_| no_leader())?;
+        let mut client = member.client(leader, ChannelKind::Clients).map_err(|_| no_leader())?;
         let topics = topics.iter().map(ToString::to_string).collect();
         let request = peers::ProducersRequest { route: Some(member.links.route(leader)), topics };
         match timeout(REPORT_TIME, client.list_producers(request)).await {

@@ -1,6 +1,6 @@
 //! Works on several logs at once. Each log takes a few calls, so a pass from a distant server mostly waits for them.
 //!
-//! A lane is a thread that has one log open at a time. The lanes share one connection, and [`Budget`] keeps them from
+//! A worker is a thread that has one log open at a time. The workers share one connection, and [`Budget`] keeps them from
 //! all transferring much at once.
 
 use std::panic::resume_unwind;
@@ -11,7 +11,7 @@ use crate::backup::observer::Stop;
 use crate::backup::outcome::Outcome;
 use crate::locks::{Condvar, Mutex};
 
-const N_LANES: usize = 32;
+const N_WORKERS: usize = 32;
 
 /// A transfer counts with at most the usual size of one response, since it has only two of those in memory.
 const MAX_SHARE_BYTES: u64 = 2 << 20;
@@ -28,10 +28,10 @@ pub(super) fn run<I: Send, T: Send>(
     outcome: &mut Outcome,
     work: impl Fn(I, &mut Outcome) -> Result<T, BackupError> + Sync,
 ) -> Result<Vec<T>, BackupError> {
-    let n_lanes = if is_concurrent { N_LANES.min(items.len()) } else { 1 };
+    let n_workers = if is_concurrent { N_WORKERS.min(items.len()) } else { 1 };
     let waiting = Mutex::new(Some(items.into_iter().enumerate()));
     let take_next = || waiting.lock().as_mut()?.next();
-    let lane = || {
+    let worker = || {
         let mut done = Vec::new();
         while let Some((position, item)) = take_next() {
             let mut of_item = Outcome::default();
@@ -46,9 +46,9 @@ pub(super) fn run<I: Send, T: Send>(
 
     let mut done = thread::scope(|scope| {
         // At the limit of threads, those that have started do all the work.
-        let spawn = |_| thread::Builder::new().spawn_scoped(scope, lane).ok();
-        let helpers = Vec::from_iter((1..n_lanes).map_while(spawn));
-        let mut done = lane();
+        let spawn = |_| thread::Builder::new().spawn_scoped(scope, worker).ok();
+        let helpers = Vec::from_iter((1..n_workers).map_while(spawn));
+        let mut done = worker();
         for helper in helpers {
             done.extend(helper.join().unwrap_or_else(|panic| resume_unwind(panic)));
         }
@@ -126,17 +126,17 @@ mod tests {
     #[test]
     fn all_lanes_may_transfer_little_at_once_but_only_four_much() {
         let budget = Budget::default();
-        let all_small = Barrier::new(N_LANES);
+        let all_small = Barrier::new(N_WORKERS);
         let n_large = AtomicU64::new(0);
         let transfer = || {
-            let mut share = budget.take(BUDGET_BYTES / N_LANES as u64);
+            let mut share = budget.take(BUDGET_BYTES / N_WORKERS as u64);
             all_small.wait();
             share.grow_to(u64::MAX);
             assert!(n_large.fetch_add(1, Ordering::SeqCst) < 4);
             thread::yield_now();
             n_large.fetch_sub(1, Ordering::SeqCst);
         };
-        thread::scope(|scope| (0..N_LANES).for_each(|_| drop(scope.spawn(transfer))));
+        thread::scope(|scope| (0..N_WORKERS).for_each(|_| drop(scope.spawn(transfer))));
         assert_eq!(*budget.taken_bytes.lock(), 0);
     }
 }

@@ -1,6 +1,6 @@
-//! A slot for each log of a server that has been used.
+//! An `OpenLog` for each log of a server that has been used.
 //!
-//! Invariant: a deleted log has no slot, and is closed before its directory is removed.
+//! Invariant: a deleted log has no `OpenLog`, and is closed before its directory is removed.
 
 use std::collections::HashMap;
 use std::ops::{ControlFlow, Range};
@@ -18,16 +18,16 @@ use crate::log::{
     LogSettings, Offset, Release, TopicAction, TopicChange, overlap_syncs,
 };
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
-use crate::standalone::local::slot::{Slot, SlotOwner};
+use crate::standalone::local::open_log::{OpenLog, OpenLogOwner};
 
-/// The slots of the default log, and of the named logs that have been used.
+/// The `OpenLog`s of the default log, and of the named logs that have been used.
 #[derive(Debug)]
-pub(super) struct Slots {
+pub(super) struct OpenLogTable {
     pub(super) directory: Arc<Directory>,
-    pub(super) default: Arc<Slot>,
+    pub(super) default: Arc<OpenLog>,
     disk: watch::Receiver<DiskLevel>,
     /// `None` once the server has closed its logs.
-    named: Mutex<Option<HashMap<LogId, Arc<Slot>>>>,
+    named: Mutex<Option<HashMap<LogId, Arc<OpenLog>>>>,
     /// Set if a transaction was changed while the catalog couldn't be read, so that its logs couldn't follow.
     may_lag: AtomicBool,
     backlogs: Backlogs,
@@ -35,16 +35,16 @@ pub(super) struct Slots {
     was_empty: bool,
 }
 
-impl Slots {
+impl OpenLogTable {
     pub(super) fn new(
         directory: Arc<Directory>,
-        default: Arc<Slot>,
+        default: Arc<OpenLog>,
         disk: watch::Receiver<DiskLevel>,
-    ) -> Slots {
+    ) -> OpenLogTable {
         let named = Mutex::new(Some(HashMap::new()));
         let was_empty = default.offsets().is_empty()
             && directory.cached().is_some_and(|catalog| catalog.n_named() == 0);
-        Slots {
+        OpenLogTable {
             directory,
             default,
             disk,
@@ -55,85 +55,86 @@ impl Slots {
         }
     }
 
-    /// The slot of a log, if it has one. Never blocks.
-    fn existing(&self, id: LogId) -> Option<Arc<Slot>> {
+    /// The `OpenLog` of a log, if it has one. Never blocks.
+    fn existing(&self, id: LogId) -> Option<Arc<OpenLog>> {
         if id == LogId::default() {
             return Some(Arc::clone(&self.default));
         }
         self.named.lock().as_ref()?.get(&id).cloned()
     }
 
-    /// The slot of a log. The first call looks at its files, but opens it only if it needs recovery. All callers
-    /// wait for that recovery, because the slot may show offsets that aren't durable until then.
-    pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
-        let slot = self.existing(entry.id).map_or_else(|| self.add(entry), Ok)?;
-        if slot.needs_recovery.load(Ordering::Acquire) {
+    /// The `OpenLog` of a log. The first call looks at its files, but opens it only if it needs recovery. All callers
+    /// wait for that recovery, because the `OpenLog` may show offsets that aren't durable until then.
+    pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<OpenLog>, LogError> {
+        let open_log = self.existing(entry.id).map_or_else(|| self.add(entry), Ok)?;
+        if open_log.needs_recovery.load(Ordering::Acquire) {
             // A sync alone would not do: after a failed one, only recovery writes the records again.
-            slot.with_log(|_| Ok(()))?;
-            slot.needs_recovery.store(false, Ordering::Release);
+            open_log.with_log(|_| Ok(()))?;
+            open_log.needs_recovery.store(false, Ordering::Release);
         }
-        Ok(slot)
+        Ok(open_log)
     }
 
-    /// Like [`Slots::get`], but returns `None` where that would block.
-    pub(super) fn try_get(&self, id: LogId) -> Option<Arc<Slot>> {
-        self.existing(id).filter(|slot| !slot.needs_recovery.load(Ordering::Acquire))
+    /// Like [`OpenLogTable::get`], but returns `None` where that would block.
+    pub(super) fn try_get(&self, id: LogId) -> Option<Arc<OpenLog>> {
+        self.existing(id).filter(|open_log| !open_log.needs_recovery.load(Ordering::Acquire))
     }
 
-    /// Gives a log a slot, unless another thread does so first.
-    fn add(&self, entry: &LogEntry) -> Result<Arc<Slot>, LogError> {
+    /// Gives a log an `OpenLog`, unless another thread does so first.
+    fn add(&self, entry: &LogEntry) -> Result<Arc<OpenLog>, LogError> {
         let directory = &self.directory;
         let peeked = directory.logs.catalog().read(entry);
         let lost_start = peeked.as_ref().map_or(Ok(None), LogReader::lost_start);
         let first_frames = peeked.as_ref().map(LogReader::first_frames).unwrap_or_default();
 
         let mut named = self.named.lock();
-        // Under this lock, so that a later deletion, new setting or outcome finds the slot.
+        // Under this lock, so that a later deletion, new setting or outcome finds the `OpenLog`.
         let catalog = directory.catalog()?;
         let entry = catalog.find_stored(&entry.name, Some(entry.id))?;
         let log = peeked?;
         let lost_start = lost_start?;
-        // A log without any store can't be opened, and its slot would pass for that of an empty log.
+        // A log without any store can't be opened, and its `OpenLog` would pass for that of an empty log.
         if log.segments().is_empty() && !log.recovery().damage.is_empty() {
             let dir = directory.logs.catalog().path_of(entry);
             return Err(CatalogError::LogMissing { name: entry.name.to_string(), dir }.into());
         }
 
-        let slot = named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
-            let meter = self.default.meter.for_named_log();
-            let config = directory.config_of(&entry.settings, &meter);
-            let owner = Arc::clone(directory) as _;
-            let slot = Slot::new(
-                (entry.name.clone(), entry.id),
-                log.segments(),
-                &config,
-                meter,
-                owner,
-                &directory.producer_budget,
-            );
+        let open_log =
+            named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
+                let meter = self.default.meter.for_named_log();
+                let config = directory.config_of(&entry.settings, &meter);
+                let owner = Arc::clone(directory) as _;
+                let open_log = OpenLog::new(
+                    (entry.name.clone(), entry.id),
+                    log.segments(),
+                    &config,
+                    meter,
+                    owner,
+                    &directory.producer_budget,
+                );
 
-            slot.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
-            slot.hide_before(entry.deleted_to);
-            let needs_recovery = !log.recovery().is_clean() || lost_start.is_some();
-            slot.needs_recovery.store(needs_recovery, Ordering::Relaxed);
-            slot.set_lost_start(lost_start);
-            slot.as_ref().set_first_frames(first_frames);
-            slot.follow_catalog();
-            Arc::new(slot)
-        });
-        Ok(Arc::clone(slot))
+                open_log.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
+                open_log.hide_before(entry.deleted_to);
+                let needs_recovery = !log.recovery().is_clean() || lost_start.is_some();
+                open_log.needs_recovery.store(needs_recovery, Ordering::Relaxed);
+                open_log.set_lost_start(lost_start);
+                open_log.as_ref().set_first_frames(first_frames);
+                open_log.follow_catalog();
+                Arc::new(open_log)
+            });
+        Ok(Arc::clone(open_log))
     }
 
-    /// Lets logs follow the catalog after a change of their transaction, and returns those that have a slot. The others
+    /// Lets logs follow the catalog after a change of their transaction, and returns those that have an `OpenLog`. The others
     /// follow when they get one. Never waits for the disk.
-    pub(super) fn follow_transactions(&self, ids: &[LogId]) -> Vec<Arc<Slot>> {
-        let slots = Vec::from_iter(ids.iter().filter_map(|id| self.existing(*id)));
-        for slot in &slots {
-            if !slot.follow_catalog() {
+    pub(super) fn follow_transactions(&self, ids: &[LogId]) -> Vec<Arc<OpenLog>> {
+        let log_table = Vec::from_iter(ids.iter().filter_map(|id| self.existing(*id)));
+        for open_log in &log_table {
+            if !open_log.follow_catalog() {
                 self.may_lag.store(true, Ordering::Release);
             }
         }
-        slots
+        log_table
     }
 
     /// Configures or deletes one log durably.
@@ -192,7 +193,7 @@ impl Slots {
         }
     }
 
-    /// Makes slots and directories agree with committed changes, and returns the first error.
+    /// Makes `OpenLog`s and directories agree with committed changes, and returns the first error.
     pub(super) fn finish(&self, changes: &[Change]) -> Result<(), LogError> {
         let mut result = Ok(());
         for change in changes {
@@ -212,17 +213,17 @@ impl Slots {
 
     fn reconfigure(&self, name: &LogName, id: LogId) -> Result<(), LogError> {
         let settings = self.directory.catalog()?.find(name, Some(id))?.settings;
-        let Some(slot) = self.existing(id) else { return Ok(()) };
-        slot.requires_keys.store(settings.compact, Ordering::Relaxed);
-        slot.reconfigure(&self.directory.config_of(&settings, &slot.meter))
+        let Some(open_log) = self.existing(id) else { return Ok(()) };
+        open_log.requires_keys.store(settings.compact, Ordering::Relaxed);
+        open_log.reconfigure(&self.directory.config_of(&settings, &open_log.meter))
     }
 
     fn close_deleted(&self, name: &LogName, id: LogId) {
-        let slot = self.named.lock().as_mut().and_then(|named| named.remove(&id));
-        if let Some(slot) = slot {
-            slot.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
+        let open_log = self.named.lock().as_mut().and_then(|named| named.remove(&id));
+        if let Some(open_log) = open_log {
+            open_log.end(CatalogError::NoSuchLog { name: name.to_string() }.into());
             // The log is deleted, so a failure to sync its records doesn't matter.
-            let _ = slot.close();
+            let _ = open_log.close();
         }
     }
 
@@ -234,15 +235,15 @@ impl Slots {
 
     /// Syncs the named logs that are open. After a failure, a log rejects appends.
     pub(super) fn sync_all(&self) {
-        for slot in self.directory.open_logs().all() {
-            slot.if_open(|log| log.sync().inspect_err(|_| slot.publish(log)));
+        for open_log in self.directory.open_logs().all() {
+            open_log.if_open(|log| log.sync().inspect_err(|_| open_log.publish(log)));
         }
     }
 
     /// Makes the open logs reject appends whose active store was deleted or replaced.
     pub(super) fn check_stores(&self) {
-        for slot in self.directory.open_logs().all().iter().chain([&self.default]) {
-            slot.if_open(|log| slot.check_store(log));
+        for open_log in self.directory.open_logs().all().iter().chain([&self.default]) {
+            open_log.if_open(|log| open_log.check_store(log));
         }
     }
 
@@ -252,8 +253,8 @@ impl Slots {
         let now = Instant::now();
         if budget.is_exceeded() {
             budget.unload_idle(now, self.directory.config.dedup_bytes);
-            for slot in self.directory.open_logs().all().iter().chain([&self.default]) {
-                slot.if_open(|log| slot.save_idle_producers(log, now));
+            for open_log in self.directory.open_logs().all().iter().chain([&self.default]) {
+                open_log.if_open(|log| open_log.save_idle_producers(log, now));
             }
         }
         budget.warn_if_exceeded(now);
@@ -264,7 +265,8 @@ impl Slots {
         let Some(catalog) = self.directory.cached() else { return };
         let reader = self.directory.logs.catalog();
         for entry in catalog.logs().filter(|entry| reader.lacks_bounds(entry)) {
-            if let Err(error) = self.get(entry).and_then(|slot| slot.save_missing_bounds()) {
+            if let Err(error) = self.get(entry).and_then(|open_log| open_log.save_missing_bounds())
+            {
                 tracing::debug!(log = entry.name.as_str(), %error, "the log's bounds aren't saved");
             }
         }
@@ -274,17 +276,17 @@ impl Slots {
     pub(super) fn close(&self) -> Result<(), LogError> {
         self.save_missing_bounds();
         let named = self.named.lock().take().unwrap_or_default();
-        let slots = Vec::from_iter([&self.default].into_iter().chain(named.values()));
-        let closed = overlap_syncs(&slots, |slot| {
-            slot.end(LogError::Closed);
-            slot.close()
+        let log_table = Vec::from_iter([&self.default].into_iter().chain(named.values()));
+        let closed = overlap_syncs(&log_table, |open_log| {
+            open_log.end(LogError::Closed);
+            open_log.close()
         });
         self.directory.served.close();
         closed
     }
 }
 
-impl LogTable for Slots {
+impl LogTable for OpenLogTable {
     fn catalog(&self) -> Result<Arc<Catalog>, LogError> {
         self.directory.catalog()
     }
@@ -306,8 +308,8 @@ impl LogTable for Slots {
         _on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Vec<FileFault>, LogError> {
         let mut faults = Vec::from_iter(self.directory.scrub_catalog()?);
-        for slot in self.directory.open_logs().all().iter().chain([&self.default]) {
-            faults.extend(slot.if_open(Log::scrub_outcomes).transpose()?.flatten());
+        for open_log in self.directory.open_logs().all().iter().chain([&self.default]) {
+            faults.extend(open_log.if_open(Log::scrub_outcomes).transpose()?.flatten());
         }
         Ok(faults)
     }

@@ -1,18 +1,18 @@
-//! Removes the oldest records of a slot's log, or evicts them.
+//! Removes the oldest records of an `OpenLog`'s log, or evicts them.
 //!
 //! Invariant: the catalog has the log's start durably before any local file goes. Otherwise a crash would make evicted
 //! records look removed, or removed records look evicted.
 
 use std::sync::Arc;
 
-use super::Slot;
+use super::OpenLog;
 use crate::log::{
     Change, LogEntry, LogError, Offset, RemovalFacts, RemovalKind, RemovalPlan, SegmentInfo,
     counted_for_hold,
 };
 use crate::service::{Evicted, ServedLog};
 
-impl Slot {
+impl OpenLog {
     /// Removes the segments that lie wholly below `offset`, unless a cursor or an open transaction holds them. The next
     /// offset empties the log. Returns the new log start offset.
     pub(super) fn trim(
@@ -25,7 +25,7 @@ impl Slot {
         let plan = self.facts(&entry, &segments).plan(kind, offset)?;
         plan.warn_if_unread();
         // A log that is held from its start isn't opened.
-        if plan.before < offset && plan.before <= self.first_retained(Slot::first_local(self)) {
+        if plan.before < offset && plan.before <= self.first_retained(OpenLog::first_local(self)) {
             return Ok(plan.old_start);
         }
         self.remove_segments(&plan)?;
@@ -40,7 +40,7 @@ impl Slot {
     /// The log's latest entry, and its segments as a hold counts them. The caller holds `removing`.
     fn entry_and_segments(self: &Arc<Self>) -> Result<(LogEntry, Vec<SegmentInfo>), LogError> {
         let entry = self.owner.latest_catalog()?.find(&self.name, Some(self.id))?.clone();
-        let mut segments = Slot::segments(self);
+        let mut segments = OpenLog::segments(self);
         if entry.hold().is_some() {
             segments =
                 counted_for_hold(segments, self.owner.hold_bytes(), || self.segment_sizes())?;
@@ -80,7 +80,7 @@ impl Slot {
         })
     }
 
-    /// [`Slot::trim`] at an operator's request, for which the bucket saves its last state.
+    /// [`OpenLog::trim`] at an operator's request, for which the bucket saves its last state.
     pub(in crate::standalone::local) fn truncate(
         self: &Arc<Self>,
         offset: Offset,
@@ -146,7 +146,7 @@ impl Slot {
     /// The log's evicted records. With a bucket and a damaged catalog, nobody knows whether there are any.
     pub(crate) fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         let owner = &self.owner;
-        let first_local = Slot::first_local(self);
+        let first_local = OpenLog::first_local(self);
         match owner.cached_catalog() {
             Some(catalog) => {
                 Ok(Evicted::of((&self.name, self.id), first_local, &catalog, owner.bucket()))
@@ -159,8 +159,8 @@ impl Slot {
     }
 }
 
-/// Kafka's DeleteRecords in a slot's log. `src/log/log/maintenance.rs` explains where the new start is stored.
-impl Slot {
+/// Kafka's DeleteRecords in an `OpenLog`'s log. `src/log/log/maintenance.rs` explains where the new start is stored.
+impl OpenLog {
     /// See [`Backend::delete_records`](crate::service::Backend::delete_records). Blocks.
     pub(crate) fn delete_records(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
         let _removing = self.removing.lock();

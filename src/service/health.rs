@@ -44,7 +44,7 @@ pub(crate) struct Safeguards {
 
 /// The default is that of a server within a test's process.
 #[derive(Debug, Default)]
-pub(crate) struct Vitals {
+pub(crate) struct HealthState {
     pub(crate) waits: Arc<Waits>,
     pub(crate) producers: Producers,
     pub(crate) scrub: Option<Arc<ScrubState>>,
@@ -60,7 +60,7 @@ pub(crate) struct Vitals {
     pub(crate) certificate_problem: Mutex<Option<String>>,
 }
 
-impl Vitals {
+impl HealthState {
     fn file_faults(&self) -> Vec<FileFault> {
         self.scrub.as_ref().map(|scrub| scrub.file_faults.all()).unwrap_or_default()
     }
@@ -92,7 +92,7 @@ impl Vitals {
         self.problems_without_damage().into_iter().chain(faults).collect()
     }
 
-    /// The problems that [`Vitals::damage`] doesn't list.
+    /// The problems that [`HealthState::damage`] doesn't list.
     pub(crate) fn problems_without_damage(&self) -> Vec<String> {
         // A test may run several servers in its process, and the failure doesn't say whose it is.
         let removal = if self.scrub.is_some() { UnsafeRemoval::first_reported() } else { None };
@@ -212,11 +212,11 @@ mod tests {
     fn a_failed_safety_check_shows_in_the_status_and_the_metrics() {
         let dir = tempfile::tempdir().unwrap();
         let scrub = Some(Arc::new(ScrubState::load(dir.path(), None, true)));
-        let vitals = Arc::new(Vitals { scrub, ..Vitals::default() });
+        let health_state = Arc::new(HealthState { scrub, ..HealthState::default() });
         check_removal(false, "this is a test").unwrap_err().report();
-        assert!(vitals.problems().concat().contains("a safety check has kept the records"));
+        assert!(health_state.problems().concat().contains("a safety check has kept the records"));
         let metrics = Metrics::new();
-        vitals.export(&metrics);
+        health_state.export(&metrics);
         let text = metrics.render(ExpositionFormat::for_accept(""));
         assert!(text.contains("proglog_safety_check_failed 1"), "{text}");
     }

@@ -56,8 +56,8 @@ fn logs_are_copied_at_once_and_reported_in_their_order() {
     let wait_for_all = |_: &LogEntry| {
         *n_begun.lock() += 1;
         begun.notify_all();
-        let patience = Duration::from_secs(60);
-        let n_begun = *begun.wait_timeout_while(n_begun.lock(), patience, |count| *count < 4);
+        let max_wait = Duration::from_secs(60);
+        let n_begun = *begun.wait_timeout_while(n_begun.lock(), max_wait, |count| *count < 4);
         assert!(n_begun >= 4, "the logs are copied one after the other");
     };
     let outcome = back_up(source.path(), &MemoryDisk::new(true), &wait_for_all);

@@ -22,14 +22,14 @@ impl PendingDownload {
 
     /// The arrival, and a guard that the download drops when it has stored its result.
     pub(super) fn new() -> (PendingDownload, watch::Sender<()>) {
-        let (guard, arrival) = watch::channel(());
-        (PendingDownload(Some(arrival)), guard)
+        let (guard, pending) = watch::channel(());
+        (PendingDownload(Some(pending)), guard)
     }
 
     pub(crate) async fn wait(self) {
         match self.0 {
             // Nothing is ever sent, so this returns when the guard is dropped.
-            Some(mut arrival) => drop(arrival.changed().await),
+            Some(mut pending) => drop(pending.changed().await),
             None => sleep(ROOM_WAIT).await,
         }
     }

@@ -1,7 +1,7 @@
-//! Works on several partitions at once. A lane is a thread with a client of its own, so while one lane waits for Kafka
+//! Works on several partitions at once. A worker is a thread with a client of its own, so while one worker waits for Kafka
 //! or for a sync, the others use the processors.
 //!
-//! A lane has one log open at a time, so neither memory nor open files grow with the number of partitions.
+//! A worker has one log open at a time, so neither memory nor open files grow with the number of partitions.
 
 use std::cmp::Reverse;
 use std::panic::resume_unwind;
@@ -13,32 +13,32 @@ use crate::backup::observer::Stop;
 use crate::client::kafka::{KafkaClient, KafkaConfig};
 use crate::locks::Mutex;
 
-const N_LANES: usize = 4;
+const N_WORKERS: usize = 4;
 
-/// A lane takes small partitions together, so that they share requests: up to this many partitions and offsets.
+/// A worker takes small partitions together, so that they share requests: up to this many partitions and offsets.
 const MAX_BATCH_PARTITIONS: usize = 64;
 const MAX_BATCH_OFFSETS: u64 = 100_000;
 
-pub(crate) struct Lanes {
+pub(crate) struct Workers {
     first: KafkaClient,
     others: Vec<KafkaClient>,
 }
 
-impl Lanes {
+impl Workers {
     /// A client connects only when it is first used.
-    pub(crate) fn new(config: &KafkaConfig, stop: &Stop) -> Result<Lanes, BackupError> {
+    pub(crate) fn new(config: &KafkaConfig, stop: &Stop) -> Result<Workers, BackupError> {
         let client = |contact_for| {
             let mut config = config.clone();
             config.contact_for = contact_for;
             let stop = stop.clone();
             KafkaClient::new(config, move || stop.is_requested())
         };
-        // When the other lanes connect, the first has shown that the address is right.
-        let others = (1..N_LANES).map(|_| client(config.retry_for)).collect::<Result<_, _>>()?;
-        Ok(Lanes { first: client(config.contact_for)?, others })
+        // When the other workers connect, the first has shown that the address is right.
+        let others = (1..N_WORKERS).map(|_| client(config.retry_for)).collect::<Result<_, _>>()?;
+        Ok(Workers { first: client(config.contact_for)?, others })
     }
 
-    /// The client for calls outside of [`Lanes::run`].
+    /// The client for calls outside of [`Workers::run`].
     pub(crate) const fn client(&self) -> &KafkaClient {
         &self.first
     }
@@ -51,7 +51,7 @@ impl Lanes {
     ) -> Result<(), BackupError> {
         partitions.sort_by_key(|partition| Reverse(partition.n_missing()));
         let n_helpers = partitions.len().saturating_sub(1);
-        let max_partitions = partitions.len().div_ceil(N_LANES).min(MAX_BATCH_PARTITIONS);
+        let max_partitions = partitions.len().div_ceil(N_WORKERS).min(MAX_BATCH_PARTITIONS);
 
         let waiting = Mutex::new(&mut partitions[..]);
         let take_batch = || {
@@ -59,7 +59,7 @@ impl Lanes {
             let n_partitions = batch_len(&waiting[..max_partitions.min(waiting.len())]);
             waiting.split_off_mut(..n_partitions).filter(|batch| !batch.is_empty())
         };
-        let lane = |client: &KafkaClient| {
+        let worker = |client: &KafkaClient| {
             while let Some(batch) = take_batch() {
                 work(client, batch).inspect_err(|_| *waiting.lock() = &mut [])?;
             }
@@ -67,12 +67,12 @@ impl Lanes {
         };
 
         thread::scope(|scope| {
-            let lane = &lane;
+            let worker = &worker;
             // At the limit of threads, those that have started do all the work.
             let spawn =
-                |client| thread::Builder::new().spawn_scoped(scope, move || lane(client)).ok();
+                |client| thread::Builder::new().spawn_scoped(scope, move || worker(client)).ok();
             let helpers = Vec::from_iter(self.others.iter().take(n_helpers).map_while(spawn));
-            let own = lane(&self.first);
+            let own = worker(&self.first);
             let joined = helpers.into_iter().map(|helper| helper.join());
             joined.map(|it| it.unwrap_or_else(|panic| resume_unwind(panic))).fold(own, Result::and)
         })

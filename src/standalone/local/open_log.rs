@@ -28,11 +28,11 @@ use crate::service::meter::Meter;
 use crate::service::{LogInfo, ServedBucket, ServedLog, ServiceError};
 
 /// The set that a log belongs to, as the log sees it. Its methods block, unless they say otherwise.
-pub(crate) trait SlotOwner: Debug + Send + Sync {
-    fn open(&self, slot: &Slot) -> Result<Log, LogError>;
+pub(crate) trait OpenLogOwner: Debug + Send + Sync {
+    fn open(&self, open_log: &OpenLog) -> Result<Log, LogError>;
 
     /// Opens the log for a look, which keeps no file open.
-    fn peek(&self, slot: &Slot) -> Result<LogReader, LogError>;
+    fn peek(&self, open_log: &OpenLog) -> Result<LogReader, LogError>;
 
     /// The catalog with the cursors that other processes have set. Blocks.
     fn latest_catalog(&self) -> Result<Arc<Catalog>, LogError>;
@@ -50,7 +50,7 @@ pub(crate) trait SlotOwner: Debug + Send + Sync {
     fn commit(&self, change: Change) -> Result<(), LogError>;
 
     /// See [`CatalogReader::rewind_cursors`](crate::log::CatalogReader::rewind_cursors).
-    fn rewind_cursors(&self, slot: &Slot, log: &Log) -> Result<(), LogError>;
+    fn rewind_cursors(&self, open_log: &OpenLog, log: &Log) -> Result<(), LogError>;
 
     /// The server's bucket, if it runs with one. Never blocks.
     fn bucket(&self) -> Option<&Arc<ServedBucket>>;
@@ -62,20 +62,20 @@ pub(crate) trait SlotOwner: Debug + Send + Sync {
     fn is_catalog_durable(&self) -> bool;
 
     /// Asks the catalog to drop aborts that the log's own file has. Never blocks.
-    fn forget_aborts(&self, slot: &Slot, numbers: Vec<u64>);
+    fn forget_aborts(&self, open_log: &OpenLog, numbers: Vec<u64>);
 
-    fn open_logs(&self) -> &OpenLogs<Slot>;
+    fn open_logs(&self) -> &OpenLogs<OpenLog>;
 
     /// The log's transactions in the catalog in memory, if that has the log. Never blocks.
-    fn numbers(&self, slot: &Slot) -> Option<Numbers>;
+    fn numbers(&self, open_log: &OpenLog) -> Option<Numbers>;
 
     /// The rules of the log's topic. Never blocks.
-    fn time_rules(&self, slot: &Slot) -> TimeRules;
+    fn time_rules(&self, open_log: &OpenLog) -> TimeRules;
 }
 
-/// One log of a server.
+/// One log that a server has in use. Its files may be closed while it is idle.
 #[derive(Debug)]
-pub(crate) struct Slot {
+pub(crate) struct OpenLog {
     pub(crate) name: LogName,
     pub(crate) id: LogId,
     pub(crate) meter: Meter,
@@ -84,7 +84,7 @@ pub(crate) struct Slot {
     /// Whether the log has to be opened once before its offsets may be shown.
     pub(crate) needs_recovery: AtomicBool,
     pub(crate) gate: Gate,
-    pub(super) owner: Arc<dyn SlotOwner>,
+    pub(super) owner: Arc<dyn OpenLogOwner>,
     files: LogFiles,
     pub(super) producers: LogProducers,
     state: watch::Sender<LogState>,
@@ -128,22 +128,22 @@ struct StableLimits {
     hold: Option<StableHold>,
 }
 
-impl AsRef<LogFiles> for Slot {
+impl AsRef<LogFiles> for OpenLog {
     fn as_ref(&self) -> &LogFiles {
         &self.files
     }
 }
 
-impl Slot {
-    /// The slot of a closed log with these segments.
+impl OpenLog {
+    /// The `OpenLog` of a closed log with these segments.
     pub(crate) fn new(
         (name, id): (LogName, LogId),
         segments: Vec<SegmentInfo>,
         config: &LogConfig,
         meter: Meter,
-        owner: Arc<dyn SlotOwner>,
+        owner: Arc<dyn OpenLogOwner>,
         producer_budget: &Arc<ProducerBudget>,
-    ) -> Slot {
+    ) -> OpenLog {
         let end = segments.last().map_or(Offset(0), |segment| segment.next_offset);
         let state = LogState {
             append_offset: end,
@@ -158,7 +158,7 @@ impl Slot {
             max_record_bytes: config.max_record_bytes,
         };
 
-        Slot {
+        OpenLog {
             name,
             id,
             meter,
@@ -177,21 +177,27 @@ impl Slot {
         }
     }
 
-    /// The slot of a default log, which stays open.
+    /// The `OpenLog` of a default log, which stays open.
     pub(crate) fn of_default(
         log: Arc<Log>,
         meter: Meter,
-        owner: Arc<dyn SlotOwner>,
+        owner: Arc<dyn OpenLogOwner>,
         producer_budget: &Arc<ProducerBudget>,
-    ) -> Slot {
-        let slot =
-            Slot::new(Default::default(), Vec::new(), log.config(), meter, owner, producer_budget);
+    ) -> OpenLog {
+        let open_log = OpenLog::new(
+            Default::default(),
+            Vec::new(),
+            log.config(),
+            meter,
+            owner,
+            producer_budget,
+        );
         log.know_stores(&Default::default());
-        *slot.files.lock.write() = OpenLogFiles::Open(slot.install(log));
-        slot
+        *open_log.files.lock.write() = OpenLogFiles::Open(open_log.install(log));
+        open_log
     }
 
-    /// Tells a new slot what its log has lost, so that nobody takes that for a truncation before the log is opened.
+    /// Tells a new `OpenLog` what its log has lost, so that nobody takes that for a truncation before the log is opened.
     pub(crate) fn set_lost_start(&self, lost_start: Option<Range<Offset>>) {
         self.state.send_modify(|now| now.lost_start = lost_start);
     }
@@ -220,7 +226,7 @@ impl Slot {
             check_end()?;
             Ok(self.install(Arc::new(owner.open(self)?)))
         };
-        let done = owner.open_logs().with_log(self, open, Slot::close_idle, work);
+        let done = owner.open_logs().with_log(self, open, OpenLog::close_idle, work);
         done.inspect_err(|error| owner.note_damage(error))
     }
 
@@ -314,7 +320,7 @@ impl Slot {
         self.if_open(|log| self.producers.save_at_shutdown(log));
         if !self.name.is_default() {
             let closed = self.close_files(&mut self.files.lock.write());
-            // A Kafka connection may keep the slot of a deleted log.
+            // A Kafka connection may keep the `OpenLog` of a deleted log.
             self.producers.forget();
             return closed;
         }
@@ -427,9 +433,9 @@ impl Slot {
     }
 }
 
-impl ServedLog for Arc<Slot> {
+impl ServedLog for Arc<OpenLog> {
     fn offsets(&self) -> Range<Offset> {
-        self.first_retained(Slot::first_local(self))..self.append_offset()
+        self.first_retained(OpenLog::first_local(self))..self.append_offset()
     }
 
     fn log_start(&self) -> Offset {
@@ -437,7 +443,7 @@ impl ServedLog for Arc<Slot> {
     }
 
     fn first_local(&self) -> Offset {
-        Slot::first_local(self)
+        OpenLog::first_local(self)
     }
 
     fn stable_offset(&self) -> Offset {
@@ -498,9 +504,9 @@ impl ServedLog for Arc<Slot> {
     }
 }
 
-impl RetainedLog for Arc<Slot> {
+impl RetainedLog for Arc<OpenLog> {
     fn segments(&self) -> Vec<SegmentInfo> {
-        Slot::segments(self)
+        OpenLog::segments(self)
     }
 
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
@@ -574,25 +580,25 @@ impl Gate {
 /// Keeps the stable offset at the end that a log had when it began to join, until the catalog has that join. Otherwise
 /// other appends could raise the stable offset meanwhile, and the join would lower it again.
 pub(crate) struct Joining {
-    slot: Arc<Slot>,
+    open_log: Arc<OpenLog>,
     pub(crate) end: Offset,
 }
 
 impl Drop for Joining {
     fn drop(&mut self) {
-        self.slot.state.send_modify(|now| {
+        self.open_log.state.send_modify(|now| {
             let ends = &mut now.limits.joining_at;
             if let Some(own) = ends.iter().position(|end| *end == self.end) {
                 ends.swap_remove(own);
             }
-            now.follow(self.slot.numbers().as_ref());
+            now.follow(self.open_log.numbers().as_ref());
         });
     }
 }
 
-/// A slot's part in transactions: its stable offset, whether its log is open or not, and the saving of its aborts.
+/// An `OpenLog`'s part in transactions: its stable offset, whether its log is open or not, and the saving of its aborts.
 ///
-/// Invariant: a log follows the catalog only under the lock of the slot's state, and reads the catalog under that lock.
+/// Invariant: a log follows the catalog only under the lock of the `OpenLog`'s state, and reads the catalog under that lock.
 /// So an older catalog never replaces a newer one, and a log that is being opened misses no change.
 impl LogState {
     /// Brings the log and the published stable offset up to date. Without `numbers`, the open transactions stay.
@@ -613,7 +619,7 @@ impl LogState {
     }
 }
 
-impl Slot {
+impl OpenLog {
     /// The log's part of the catalog in memory. `None` if the catalog can't be read, or doesn't have the log.
     fn numbers(&self) -> Option<Numbers> {
         self.owner.numbers(self)
@@ -639,7 +645,7 @@ impl Slot {
                 now.limits.joining_at.push(hold.end);
                 now.follow(None);
             });
-            let joining = Joining { slot: Arc::clone(self), end: hold.end };
+            let joining = Joining { open_log: Arc::clone(self), end: hold.end };
             drop(hold);
             log.sync().inspect_err(|_| self.publish(log))?;
             debug_assert!(

@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::sync::{Mutex, RwLock, Semaphore};
 
-use super::slots::Slots;
+use super::log_table::OpenLogTable;
 use crate::error::StableCode;
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::{CopiedLog, RestoreStep, RestoredLog, Swap, VerifiedChunk};
@@ -15,13 +15,13 @@ use crate::log::{
     Catalog, CatalogError, Change, Cursor, CursorStatus, CursorUpdate, Log, LogEntry, LogError,
     LogId, LogName, Offset, ProducerEpoch, TopicChange, TransactionChange,
 };
-use crate::service::vitals::Wait;
+use crate::service::health::Wait;
 use crate::service::{
     Backend, BucketAction, BucketStatus, DiskLevel, DiskUse, Limits, LogCopy, LogRef, LogTable,
     Reply, Retention, ServedLog, ServiceError, TransactionCoordinator, serve_bucket_request,
 };
 use crate::standalone::local::LocalLog;
-use crate::standalone::local::slot::{Joining, Slot};
+use crate::standalone::local::open_log::{Joining, OpenLog};
 use crate::standalone::local::storage::{Storage, blocking};
 use crate::wire::v1::RestoreDisk;
 
@@ -29,11 +29,11 @@ use crate::wire::v1::RestoreDisk;
 const MAX_BLOCKING: usize = 64;
 
 #[derive(Debug)]
-pub(super) struct Direct {
-    pub(super) slots: Arc<Slots>,
+pub(super) struct StandaloneBackend {
+    pub(super) log_table: Arc<OpenLogTable>,
     pub(super) storage: Arc<Storage>,
     blocking: Arc<Semaphore>,
-    /// Held from the change of a log's entry until its slot and its directory agree. Creations of single logs share
+    /// Held from the change of a log's entry until its `OpenLog` and its directory agree. Creations of single logs share
     /// it, and so share writes of the catalog.
     altering: Arc<RwLock<()>>,
     /// Held from the evaluation of a change of rules or users until its commit, so that its outcomes are the real ones.
@@ -41,11 +41,11 @@ pub(super) struct Direct {
     coordinator: Arc<TransactionCoordinator>,
 }
 
-impl Direct {
-    pub(super) fn new(slots: Arc<Slots>, storage: Arc<Storage>) -> Direct {
+impl StandaloneBackend {
+    pub(super) fn new(log_table: Arc<OpenLogTable>, storage: Arc<Storage>) -> StandaloneBackend {
         let blocking = Arc::new(Semaphore::new(MAX_BLOCKING));
-        Direct {
-            slots,
+        StandaloneBackend {
+            log_table,
             storage,
             blocking,
             altering: Arc::default(),
@@ -55,50 +55,51 @@ impl Direct {
     }
 
     pub(super) fn default_log(&self) -> LocalLog {
-        self.local_log(Arc::clone(&self.slots.default))
+        self.local_log(Arc::clone(&self.log_table.default))
     }
 
-    fn local_log(&self, slot: Arc<Slot>) -> LocalLog {
-        LocalLog { slot, storage: Arc::clone(&self.storage) }
+    fn local_log(&self, open_log: Arc<OpenLog>) -> LocalLog {
+        LocalLog { open_log, storage: Arc::clone(&self.storage) }
     }
 
-    async fn slot(&self, name: &LogName, id: LogId) -> Result<Arc<Slot>, ServiceError> {
-        if let Some(slot) = self.slots.try_get(id) {
-            return Ok(slot);
+    async fn open_log(&self, name: &LogName, id: LogId) -> Result<Arc<OpenLog>, ServiceError> {
+        if let Some(open_log) = self.log_table.try_get(id) {
+            return Ok(open_log);
         }
         let name = name.clone();
-        let load =
-            move |slots: &Slots| slots.get(slots.directory.catalog()?.find(&name, Some(id))?);
-        Box::pin(self.with_slots(load)).await
+        let load = move |log_table: &OpenLogTable| {
+            log_table.get(log_table.directory.catalog()?.find(&name, Some(id))?)
+        };
+        Box::pin(self.with_log_table(load)).await
     }
 
-    /// Like [`Direct::run`], for work that a client waits for.
-    async fn with_slots<T: Send + 'static>(
+    /// Like [`StandaloneBackend::run`], for work that a client waits for.
+    async fn with_log_table<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
+        work: impl FnOnce(&OpenLogTable) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         let wait = self.storage.waits.begin();
-        self.run(move |slots| (work(slots), wait).0).await
+        self.run(move |log_table| (work(log_table), wait).0).await
     }
 
     /// Does blocking work, which is finished even if the caller goes away.
     async fn run<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Slots) -> Result<T, LogError> + Send + 'static,
+        work: impl FnOnce(&OpenLogTable) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
         let permit = Arc::clone(&self.blocking).acquire_owned().await;
         let permit = permit.map_err(|_| ServiceError::closed())?;
-        let slots = Arc::clone(&self.slots);
-        blocking(move || (work(&slots), permit).0).await
+        let log_table = Arc::clone(&self.log_table);
+        blocking(move || (work(&log_table), permit).0).await
     }
 
-    /// Like [`Direct::with_slots`], while no other request creates, configures or deletes a log.
+    /// Like [`StandaloneBackend::with_log_table`], while no other request creates, configures or deletes a log.
     async fn alter(
         &self,
-        work: impl FnOnce(&Slots) -> Result<(), LogError> + Send + 'static,
+        work: impl FnOnce(&OpenLogTable) -> Result<(), LogError> + Send + 'static,
     ) -> Result<(), ServiceError> {
         let exclusive = Arc::clone(&self.altering).write_owned().await;
-        self.with_slots(move |slots| (work(slots), exclusive).0).await
+        self.with_log_table(move |log_table| (work(log_table), exclusive).0).await
     }
 
     /// Rejects new logs while the disk is full or nearly full.
@@ -112,10 +113,10 @@ impl Direct {
     ) -> Result<Vec<CursorStatus>, ServiceError> {
         let mut ends = Vec::with_capacity(updates.len());
         for (name, id, update) in &updates {
-            let slot = self.slot(name, *id).await?;
-            let next = slot.append_offset();
+            let open_log = self.open_log(name, *id).await?;
+            let next = open_log.append_offset();
             if update.offset > next {
-                let lowest = slot.log_start();
+                let lowest = open_log.log_start();
                 return Err(LogError::OutOfRange { offset: update.offset, lowest, next }.into());
             }
             self.sync_before(name, *id, update.offset).await?;
@@ -130,20 +131,20 @@ impl Direct {
         if self.blocking.is_closed() {
             return Err(ServiceError::closed());
         }
-        Ok(self.slots.directory.served.commit(change).await?)
+        Ok(self.log_table.directory.served.commit(change).await?)
     }
 
     pub(super) async fn close(&self) -> Result<(), ServiceError> {
         self.blocking.close();
-        self.slots.default.end(LogError::Closed);
-        let slots = Arc::clone(&self.slots);
-        self.storage.close(move || slots.close()).await
+        self.log_table.default.end(LogError::Closed);
+        let log_table = Arc::clone(&self.log_table);
+        self.storage.close(move || log_table.close()).await
     }
 }
 
-impl Backend for Direct {
+impl Backend for StandaloneBackend {
     fn table(&self) -> Arc<dyn LogTable> {
-        Arc::clone(&self.slots) as _
+        Arc::clone(&self.log_table) as _
     }
 
     fn coordinator(&self) -> &Arc<TransactionCoordinator> {
@@ -151,7 +152,7 @@ impl Backend for Direct {
     }
 
     fn limits(&self) -> Limits {
-        let directory = &self.slots.directory;
+        let directory = &self.log_table.directory;
         let max_record_bytes = directory.log_config.max_record_bytes;
         Limits {
             max_record_bytes,
@@ -161,15 +162,15 @@ impl Backend for Direct {
     }
 
     fn default_retain_deletes(&self) -> Option<Duration> {
-        self.slots.directory.config.packing.retain_deletes
+        self.log_table.directory.config.packing.retain_deletes
     }
 
     fn default_retention(&self) -> Retention {
-        self.slots.directory.config.retention
+        self.log_table.directory.config.retention
     }
 
     fn cached_catalog(&self) -> Option<Arc<Catalog>> {
-        self.slots.directory.cached()
+        self.log_table.directory.cached()
     }
 
     fn ask_bucket(&self, action: BucketAction) -> Reply<'_, BucketStatus> {
@@ -177,15 +178,15 @@ impl Backend for Direct {
     }
 
     fn is_catalog_durable(&self) -> bool {
-        self.slots.directory.served.is_durable()
+        self.log_table.directory.served.is_durable()
     }
 
     fn read_barrier(&self) -> Reply<'_, Arc<Catalog>> {
-        Box::pin(self.with_slots(Slots::refresh_catalog))
+        Box::pin(self.with_log_table(OpenLogTable::refresh_catalog))
     }
 
     fn log(self: Arc<Self>, name: &LogName, id: LogId) -> Reply<'_, Arc<dyn LogCopy>> {
-        Box::pin(async move { Ok(Arc::new(self.local_log(self.slot(name, id).await?)) as _) })
+        Box::pin(async move { Ok(Arc::new(self.local_log(self.open_log(name, id).await?)) as _) })
     }
 
     fn unready(&self) -> Option<ServiceError> {
@@ -202,11 +203,13 @@ impl Backend for Direct {
                 Change::Create { name, id, settings, .. } => {
                     self.check_disk()?;
                     let shared = Arc::clone(&self.altering).read_owned().await;
-                    let create = move |slots: &Slots| slots.directory.create((&name, id), settings);
-                    self.with_slots(move |slots| (create(slots), shared).0).await?;
+                    let create = move |log_table: &OpenLogTable| {
+                        log_table.directory.create((&name, id), settings)
+                    };
+                    self.with_log_table(move |log_table| (create(log_table), shared).0).await?;
                 }
                 Change::Configure { .. } | Change::Delete { .. } => {
-                    self.alter(move |slots| slots.alter_log(change)).await?;
+                    self.alter(move |log_table| log_table.alter_log(change)).await?;
                 }
                 Change::SetCursors(updates) => return self.set_cursors(updates).await,
                 change => drop(self.write(change).await?),
@@ -218,12 +221,12 @@ impl Backend for Direct {
     fn commit_access(&self, change: AccessChange) -> Reply<'_, Vec<AccessOutcome>> {
         Box::pin(async move {
             let exclusive = Arc::clone(&self.changing_access).lock_owned().await;
-            let commit = move |slots: &Slots| {
+            let commit = move |log_table: &OpenLogTable| {
                 let _exclusive = exclusive;
-                let outcomes = slots.refresh_catalog()?.access().evaluate(&change).outcomes;
-                slots.directory.commit(Change::Access(change)).map(|()| outcomes)
+                let outcomes = log_table.refresh_catalog()?.access().evaluate(&change).outcomes;
+                log_table.directory.commit(Change::Access(change)).map(|()| outcomes)
             };
-            self.with_slots(commit).await
+            self.with_log_table(commit).await
         })
     }
 
@@ -233,7 +236,7 @@ impl Backend for Direct {
 
     fn restore_disks(&self) -> Reply<'_, Vec<RestoreDisk>> {
         let level = self.storage.disk.borrow().clone();
-        Box::pin(self.with_slots(move |slots| Ok(Vec::from_iter(disk(slots, &level)))))
+        Box::pin(self.with_log_table(move |log_table| Ok(Vec::from_iter(disk(log_table, &level)))))
     }
 
     fn change_topic(&self, change: TopicChange) -> Reply<'_, ()> {
@@ -241,7 +244,7 @@ impl Backend for Direct {
             if change.n_partitions().is_some() {
                 self.check_disk()?;
             }
-            self.alter(move |slots| slots.alter_topic(&change)).await
+            self.alter(move |log_table| log_table.alter_topic(&change)).await
         })
     }
 
@@ -260,11 +263,11 @@ impl Backend for Direct {
 
     fn sync_before<'a>(&'a self, name: &'a LogName, id: LogId, offset: Offset) -> Reply<'a, ()> {
         Box::pin(async move {
-            let slot = self.slot(name, id).await?;
-            if offset <= slot.info().committed {
+            let open_log = self.open_log(name, id).await?;
+            if offset <= open_log.info().committed {
                 return Ok(());
             }
-            match self.storage.for_client(move || slot.changing(Log::sync)).await {
+            match self.storage.for_client(move || open_log.changing(Log::sync)).await {
                 // A damaged log has been read-only since it was opened, so this server has nothing to sync.
                 Ok(_) | Err(ServiceError { code: StableCode::Damaged, .. }) => Ok(()),
                 // A backup has to save the records of a deleted file, which has been synced all the same.
@@ -276,15 +279,15 @@ impl Backend for Direct {
 
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
         Box::pin(async move {
-            let slot = self.slot(&log.0, log.1).await?;
-            self.with_slots(move |_| slot.delete_records(before)).await
+            let open_log = self.open_log(&log.0, log.1).await?;
+            self.with_log_table(move |_| open_log.delete_records(before)).await
         })
     }
 
     fn evict<'a>(&'a self, _term: u64, (name, id): &'a LogRef, before: Offset) -> Reply<'a, ()> {
         Box::pin(async move {
-            let slot = self.slot(name, *id).await?;
-            blocking(move || slot.evict_before(before)).await
+            let open_log = self.open_log(name, *id).await?;
+            blocking(move || open_log.evict_before(before)).await
         })
     }
 
@@ -312,7 +315,7 @@ const MAX_PARALLEL_LOGS: usize = 16;
 /// Invariants
 /// - When a change returns, its logs agree with the catalog, even if it has failed.
 /// - Ending a transaction writes only the catalog. It opens no log, and waits for no save.
-impl Direct {
+impl StandaloneBackend {
     /// Applies a change durably, and returns the id's producer after it.
     async fn apply_to_transaction(
         &self,
@@ -327,14 +330,17 @@ impl Direct {
             _ => (logs_of(&*self.catalog().await?, &id), Vec::new()),
         };
         let written = self.write(Change::Transaction(id.clone(), change)).await;
-        let slots = self.slots.follow_transactions(&affected);
+        let log_table = self.log_table.follow_transactions(&affected);
         let is_join = !joinings.is_empty();
         drop(joinings);
         written?;
         if is_join {
-            self.create_outcomes(&slots).await;
+            self.create_outcomes(&log_table).await;
         }
-        slots.into_iter().filter(|slot| slot.is_save_due()).for_each(|slot| self.save_later(slot));
+        log_table
+            .into_iter()
+            .filter(|open_log| open_log.is_save_due())
+            .for_each(|open_log| self.save_later(open_log));
         Ok(self.catalog().await?.transaction(&id).map(|state| state.producer))
     }
 
@@ -358,26 +364,27 @@ impl Direct {
         &self,
         (name, id, end): &mut (LogName, LogId, Offset),
     ) -> Result<Joining, ServiceError> {
-        let slot = self.slot(name, *id).await?;
-        let joining = self.with_slots(move |_| slot.begin_join()).await?;
+        let open_log = self.open_log(name, *id).await?;
+        let joining = self.with_log_table(move |_| open_log.begin_join()).await?;
         *end = joining.end;
         Ok(joining)
     }
 
     /// Saves the file `outcomes` of logs that have joined for the first time. With that file, a log can detect a
     /// catalog that was replaced by an older one.
-    async fn create_outcomes(&self, slots: &[Arc<Slot>]) {
-        let new = slots.iter().filter(|slot| !slot.has_saved_outcomes()).cloned();
-        let saves = new.map(|slot| self.run_blocking(Box::new(move || slot.create_outcomes())));
+    async fn create_outcomes(&self, log_table: &[Arc<OpenLog>]) {
+        let new = log_table.iter().filter(|open_log| !open_log.has_saved_outcomes()).cloned();
+        let saves =
+            new.map(|open_log| self.run_blocking(Box::new(move || open_log.create_outcomes())));
         // A save is rejected only if the server stops, and closing a log saves the file, too.
         stream::iter(Vec::from_iter(saves)).buffer_unordered(MAX_PARALLEL_LOGS).count().await;
     }
 
-    fn save_later(&self, slot: Arc<Slot>) {
+    fn save_later(&self, open_log: Arc<OpenLog>) {
         let permits = Arc::clone(&self.blocking);
         tokio::spawn(async move {
             if let Ok(permit) = permits.acquire_owned().await {
-                tokio::task::spawn_blocking(move || (slot.save_aborts(), permit));
+                tokio::task::spawn_blocking(move || (open_log.save_aborts(), permit));
             }
         });
     }
@@ -392,26 +399,26 @@ fn logs_of(catalog: &Catalog, id: &str) -> Vec<LogId> {
 /// The steps of a restore on a standalone server, which `log/copies/restore` explains.
 ///
 /// Each step excludes all other changes of logs. So no chunk overlaps with its own retry, or arrives after publishing.
-impl Direct {
+impl StandaloneBackend {
     async fn take_restore_step(&self, step: RestoreStep) -> Result<(), ServiceError> {
         if step.needs_space() {
             self.check_disk()?;
         }
         let level = self.storage.disk.borrow().clone();
-        self.alter(move |slots| match step {
-            RestoreStep::Begin(logs) => begin(slots, &logs),
+        self.alter(move |log_table| match step {
+            RestoreStep::Begin(logs) => begin(log_table, &logs),
             RestoreStep::Append(name, id, chunk) => {
                 let n_bytes = chunk.frames().len() as u64;
-                disk(slots, &level).map_or(Ok(()), |disk| disk.check(n_bytes))?;
-                append(slots, &name, id, chunk)
+                disk(log_table, &level).map_or(Ok(()), |disk| disk.check(n_bytes))?;
+                append(log_table, &name, id, chunk)
             }
-            RestoreStep::Publish(logs) => publish(slots, &logs),
+            RestoreStep::Publish(logs) => publish(log_table, &logs),
             RestoreStep::Swap(request) => {
-                finish_all(slots, &request.restored())?;
-                swap(slots, &request)
+                finish_all(log_table, &request.restored())?;
+                swap(log_table, &request)
             }
             RestoreStep::Cancel(topics) => {
-                slots.execute(&slots.directory.catalog()?.plan_cancellation(&topics))
+                log_table.execute(&log_table.directory.catalog()?.plan_cancellation(&topics))
             }
         })
         .await
@@ -420,40 +427,45 @@ impl Direct {
 
 /// Measures the disk anew, since a restore can write much between two checks of its `level`. `None` if the server
 /// doesn't watch its disk.
-fn disk(slots: &Slots, level: &DiskLevel) -> Option<RestoreDisk> {
+fn disk(log_table: &OpenLogTable, level: &DiskLevel) -> Option<RestoreDisk> {
     let last = level.usage?;
-    let dir = slots.default.if_open(|log| log.path().to_owned())?;
+    let dir = log_table.default.if_open(|log| log.path().to_owned())?;
     let room_bytes = DiskUse::measure(&dir).unwrap_or(last).room_for_restore(level.watermarks);
     Some(RestoreDisk { room_bytes, ..RestoreDisk::default() })
 }
 
-fn begin(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
-    let catalog = slots.directory.catalog()?;
-    slots.execute(
-        &catalog.plan_staging(&RestoredLog::entries(logs), slots.directory.config.max_logs)?,
+fn begin(log_table: &OpenLogTable, logs: &[RestoredLog]) -> Result<(), LogError> {
+    let catalog = log_table.directory.catalog()?;
+    log_table.execute(
+        &catalog.plan_staging(&RestoredLog::entries(logs), log_table.directory.config.max_logs)?,
     )
 }
 
-fn append(slots: &Slots, name: &LogName, id: LogId, chunk: VerifiedChunk) -> Result<(), LogError> {
-    let catalog = slots.directory.catalog()?;
+fn append(
+    log_table: &OpenLogTable,
+    name: &LogName,
+    id: LogId,
+    chunk: VerifiedChunk,
+) -> Result<(), LogError> {
+    let catalog = log_table.directory.catalog()?;
     let entry = catalog.find_staged(name, id)?;
-    let max_record_bytes = slots.directory.log_config.max_record_bytes;
-    slots
+    let max_record_bytes = log_table.directory.log_config.max_record_bytes;
+    log_table
         .get(entry)?
         .changing(|log| chunk.append_to(log, catalog.pack_layout(entry), max_record_bytes))
 }
 
-fn publish(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
-    finish_all(slots, logs)?;
-    slots.directory.commit(RestoredLog::change_to_publish(logs))
+fn publish(log_table: &OpenLogTable, logs: &[RestoredLog]) -> Result<(), LogError> {
+    finish_all(log_table, logs)?;
+    log_table.directory.commit(RestoredLog::change_to_publish(logs))
 }
 
-fn finish_all(slots: &Slots, logs: &[RestoredLog]) -> Result<(), LogError> {
-    let catalog = slots.directory.catalog()?;
+fn finish_all(log_table: &OpenLogTable, logs: &[RestoredLog]) -> Result<(), LogError> {
+    let catalog = log_table.directory.catalog()?;
     if !catalog.has_published(&RestoredLog::entries(logs)) {
         for log in logs {
-            let slot = slots.get(catalog.find_staged(&log.entry.name, log.entry.id)?)?;
-            slot.changing(|files| finish(files, log))?;
+            let open_log = log_table.get(catalog.find_staged(&log.entry.name, log.entry.id)?)?;
+            open_log.changing(|files| finish(files, log))?;
         }
     }
     Ok(())
@@ -483,37 +495,41 @@ fn finish(files: &Log, log: &RestoredLog) -> Result<(), LogError> {
 // Invariant: no append is acknowledged by a log that a restart could find deleted or hidden.
 
 /// The staged logs have to be durable. The caller keeps all other changes of logs out.
-fn swap(slots: &Slots, request: &Swap) -> Result<(), LogError> {
-    let catalog = slots.directory.catalog()?;
+fn swap(log_table: &OpenLogTable, request: &Swap) -> Result<(), LogError> {
+    let catalog = log_table.directory.catalog()?;
     let change = request.change();
     let entries = Vec::from_iter(request.successors.iter().map(|log| &log.entry));
     if catalog.has_published(&entries) {
-        return slots.directory.commit(change);
+        return log_table.directory.commit(change);
     }
     // No append is rejected for a swap that the catalog's rules forbid anyway.
     catalog.edits_of(&change)?;
-    let slot_of = |log: &LogEntry| slots.get(catalog.find_stored(&log.name, Some(log.id))?);
-    let live = request.live.iter().map(|log| slot_of(&log.entry)).collect::<Result<Vec<_>, _>>()?;
-    let staged = entries.iter().copied().map(slot_of).collect::<Result<Vec<_>, _>>()?;
+    let open_log_of = |log: &LogEntry| log_table.get(catalog.find_stored(&log.name, Some(log.id))?);
+    let live =
+        request.live.iter().map(|log| open_log_of(&log.entry)).collect::<Result<Vec<_>, _>>()?;
+    let staged = entries.iter().copied().map(open_log_of).collect::<Result<Vec<_>, _>>()?;
 
-    for slot in live.iter().chain(&staged) {
-        slot.gate.close(CatalogError::TopicPaused { name: slot.name.topic().to_owned() }.into());
+    for open_log in live.iter().chain(&staged) {
+        open_log
+            .gate
+            .close(CatalogError::TopicPaused { name: open_log.name.topic().to_owned() }.into());
     }
-    let compared = live.iter().zip(&request.live).try_for_each(|(slot, log)| compare(slot, log));
-    let swapped = compared.and_then(|()| slots.directory.commit(change));
+    let compared =
+        live.iter().zip(&request.live).try_for_each(|(open_log, log)| compare(open_log, log));
+    let swapped = compared.and_then(|()| log_table.directory.commit(change));
     if request.may_pause
         && matches!(swapped, Err(LogError::Catalog(CatalogError::TopicBusy { .. })))
     {
-        live.iter().for_each(|slot| slot.gate.pause());
+        live.iter().for_each(|open_log| open_log.gate.pause());
     }
 
-    match settle(slots).and_then(|()| slots.directory.catalog()) {
+    match settle(log_table).and_then(|()| log_table.directory.catalog()) {
         Ok(catalog) if catalog.has_published(&entries) => {
-            staged.iter().for_each(|slot| slot.gate.open());
-            retire(slots, &live)
+            staged.iter().for_each(|open_log| open_log.gate.open());
+            retire(log_table, &live)
         }
         Ok(_) => {
-            live.iter().for_each(|slot| slot.gate.open());
+            live.iter().for_each(|open_log| open_log.gate.open());
             swapped
         }
         Err(error) => {
@@ -522,16 +538,16 @@ fn swap(slots: &Slots, request: &Swap) -> Result<(), LogError> {
                 "it is unknown whether a topic was replaced, so it rejects appends until the server is restarted"
             );
             let rejection = LogError::Failed { cause: Box::new(error.clone()) };
-            live.iter().chain(&staged).for_each(|slot| slot.gate.close(rejection.clone()));
+            live.iter().chain(&staged).for_each(|open_log| open_log.gate.close(rejection.clone()));
             Err(error)
         }
     }
 }
 
 /// Fails unless a live log, whose gate is closed, has only the records that were copied.
-fn compare(slot: &Arc<Slot>, copied: &CopiedLog) -> Result<(), LogError> {
-    copied.check_end(slot.append_offset())?;
-    slot.with_log(|log| {
+fn compare(open_log: &Arc<OpenLog>, copied: &CopiedLog) -> Result<(), LogError> {
+    copied.check_end(open_log.append_offset())?;
+    open_log.with_log(|log| {
         // A damaged log may have acknowledged records behind the end that it shows.
         log.refusal().map_or(Ok(()), Err)?;
         Ok(copied.check_tag(log.read_frames(copied.end..copied.end)?.previous_tag)?)
@@ -539,22 +555,22 @@ fn compare(slot: &Arc<Slot>, copied: &CopiedLog) -> Result<(), LogError> {
 }
 
 /// Makes the catalog in memory the durable one. After a failed write, a power cut could bring back either version.
-fn settle(slots: &Slots) -> Result<(), LogError> {
-    if slots.directory.served.is_durable() {
+fn settle(log_table: &OpenLogTable) -> Result<(), LogError> {
+    if log_table.directory.served.is_durable() {
         return Ok(());
     }
-    slots.directory.commit(Change::All(Vec::new()))
+    log_table.directory.commit(Change::All(Vec::new()))
 }
 
 /// Closes the replaced logs, and removes their files.
-fn retire(slots: &Slots, replaced: &[Arc<Slot>]) -> Result<(), LogError> {
+fn retire(log_table: &OpenLogTable, replaced: &[Arc<OpenLog>]) -> Result<(), LogError> {
     let mut deletions = Vec::new();
-    for slot in replaced {
+    for open_log in replaced {
         // A Kafka batch that has just found this log needs a transient error, so that the next can't overtake it.
-        slot.gate.pause();
-        slot.gate.close(CatalogError::LogReplaced { name: slot.name.to_string() }.into());
-        deletions.push(Change::Delete { name: slot.name.clone(), id: slot.id });
+        open_log.gate.pause();
+        open_log.gate.close(CatalogError::LogReplaced { name: open_log.name.to_string() }.into());
+        deletions.push(Change::Delete { name: open_log.name.clone(), id: open_log.id });
     }
-    slots.directory.logs.note_deletions(&deletions);
-    slots.finish(&deletions)
+    log_table.directory.logs.note_deletions(&deletions);
+    log_table.finish(&deletions)
 }
