@@ -4,6 +4,7 @@
 
 use crate::log::format::checksum;
 use crate::log::format::columns::ColumnPart;
+use crate::log::format::compression::Effort;
 use crate::log::format::pack::{
     BlockHeader, BlockKind, MAX_DECODED_BYTES, PackHead, claimed_position,
 };
@@ -29,8 +30,8 @@ fn check_columns(bytes: &[u8]) {
         return;
     };
     let mut data = vec![1, 0, 0, 0, 0];
-    if ColumnPart::write(&mut data, values)
-        .and_then(|()| ColumnPart::write(&mut data, fields))
+    if ColumnPart::write(&mut data, values, Effort::default())
+        .and_then(|()| ColumnPart::write(&mut data, fields, Effort::default()))
         .is_none()
     {
         return;
