@@ -669,7 +669,7 @@ impl Restored {
                 Ok(())
             });
 
-            // After a failure, too, only a further segment leads to another attempt.
+            // Don't retry a failed merge until the log has a new segment.
             if !has_merged {
                 self.merged_to = before;
             }
@@ -722,7 +722,7 @@ impl TimeIndexer {
             let Ok(log) = table.log(entry) else { continue };
             let offsets = log.offsets();
             let mut is_complete = true;
-            // Requests for a log report why it can't be opened.
+            // Skip a log that can't be opened. Its clients get that error.
             let _ = log.with_files(&mut |files| {
                 is_complete = files.index_times(offsets.clone(), budget);
                 Ok(())

@@ -66,7 +66,7 @@ pub(crate) fn start_retention(
             }
             let (mut enforcer, mut size) = known.unwrap_or_default();
 
-            // Requests for a log report why it can't be opened.
+            // Skip a log that can't be opened. Its clients get that error.
             if let Ok(log) = table.log(entry) {
                 let name = (!entry.name.is_default()).then_some(entry.name.as_str());
                 let _named = name.map(|log| tracing::error_span!("retention", log).entered());

@@ -2,7 +2,7 @@
 //!
 //! - `receiver`: appends the frames of another log to a copy
 //! - `backup`: a copy in a directory
-//! - `promotion`: making a copy writable, or the successor of its lost source
+//! - `promotion`: making a copy the successor of its lost source
 //! - `gap_rule`: which logs get a gap in a promotion, or when a deleted topic comes back
 //! - `bucket`: the objects of a copy in a server's bucket
 //! - `restore`: copying topics back into a running server
@@ -12,7 +12,7 @@ pub(crate) mod backup;
 #[cfg(any(feature = "program", feature = "fuzzing"))]
 pub(crate) mod bucket;
 pub(crate) mod gap_rule;
-#[cfg(feature = "directory")]
+#[cfg(feature = "program")]
 pub(crate) mod promotion;
 pub(super) mod receiver;
 pub(crate) mod restore;
