@@ -1,5 +1,5 @@
-//! Works on several partitions at once. A worker is a thread with a client of its own, so while one worker waits for Kafka
-//! or for a sync, the others use the processors.
+//! Works on several partitions at once. A worker is a thread with a client of its own, so while one worker waits for
+//! Kafka or for a sync, the others use the processors.
 //!
 //! A worker has one log open at a time, so neither memory nor open files grow with the number of partitions.
 

@@ -1,7 +1,7 @@
 //! Works on several logs at once. Each log takes a few calls, so a pass from a distant server mostly waits for them.
 //!
-//! A worker is a thread that has one log open at a time. The workers share one connection, and [`Budget`] keeps them from
-//! all transferring much at once.
+//! A worker is a thread that has one log open at a time. The workers share one connection, and [`Budget`] keeps them
+//! from all transferring much at once.
 
 use std::panic::resume_unwind;
 use std::thread;

@@ -5,8 +5,8 @@
 //! ([`ExpectedEnd`]), and the bounds a lost start ([`find_lost_start`]). An [`Inventory`] has all three, and
 //! [`Purpose::tolerates`] says which of them a command passes over.
 //!
-//! An inventory is as old as the last look at all segments. `opening/missing_files.rs` also finds the files that were deleted
-//! since, and leaves out those that the log still has open.
+//! An inventory is as old as the last look at all segments. `opening/missing_files.rs` also finds the files that were
+//! deleted since, and leaves out those that the log still has open.
 //!
 //! A cluster node has no bounds. It compares its logs with its checkpoint in `checking/replica.rs`, and decides in
 //! `opening/survey.rs` what it can use of a damaged one.

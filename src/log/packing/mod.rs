@@ -25,8 +25,8 @@
 //!
 //! # The steps of a pass
 //!
-//! `PackPass` in `packing/pass.rs` runs these steps. A pass that only compresses has no limit and skips step 2. The steps use
-//! several offsets, such as `clean_to`, which the next section defines.
+//! `PackPass` in `packing/pass.rs` runs these steps. A pass that only compresses has no limit and skips step 2. The
+//! steps use several offsets, such as `clean_to`, which the next section defines.
 //!
 //! 1. **Choose the inputs and the limit.** The inputs are the sealed segments whose records are all committed. The
 //!    limit is the end of the last input. The caller may lower it with `keep_from`, to protect the records that are
@@ -37,16 +37,17 @@
 //!    newest offset of each key. It needn't read the records below `clean_to`, because earlier passes have already
 //!    removed everything that those records supersede. If the map is full, the limit is lowered to the first record
 //!    whose key didn't fit, and the next pass continues there.
-//! 3. **Plan** (`packing/plan.rs`). The pass decides whether delete markers are old enough to be purged. It then divides the
-//!    inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A pack that is
-//!    alone in its group is left as it is if neither its records nor its head would change. Each head stores the limit
-//!    of the last pass that compacted the pack, as `compacted_to`. A pass that compacts new records has a higher limit
-//!    than that, so it rewrites all older packs. Planning reads no records: to find the packs with markers to purge, it
-//!    uses the offset of each pack's oldest delete marker, which the head stores too.
-//! 4. **Write the pack of a group** into a temporary file (`packing/new_pack.rs`), beginning with the oldest group. The pass
-//!    copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`, and
-//!    the records below a cluster's log start offset, which `truncate` or retention has moved. Tombstones have no key,
-//!    so they are copied like other records without one. The pass then syncs the file, and reads it back to verify it.
+//! 3. **Plan** (`packing/plan.rs`). The pass decides whether delete markers are old enough to be purged. It then
+//!    divides the inputs into *merge groups*: runs of adjacent segments that are small enough to become one pack. A
+//!    pack that is alone in its group is left as it is if neither its records nor its head would change. Each head
+//!    stores the limit of the last pass that compacted the pack, as `compacted_to`. A pass that compacts new records
+//!    has a higher limit than that, so it rewrites all older packs. Planning reads no records: to find the packs with
+//!    markers to purge, it uses the offset of each pack's oldest delete marker, which the head stores too.
+//! 4. **Write the pack of a group** into a temporary file (`packing/new_pack.rs`), beginning with the oldest group. The
+//!    pass copies every record, except those for which the map has a newer offset, the delete markers below `purge_to`,
+//!    and the records below a cluster's log start offset, which `truncate` or retention has moved. Tombstones have no
+//!    key, so they are copied like other records without one. The pass then syncs the file, and reads it back to verify
+//!    it.
 //! 5. **Swap the pack in** (`Log::swap` in `log/log/maintenance.rs`). The log renames the pack over the store of the
 //!    group's first segment, syncs the directory, renames the pack's index, and deletes the group's other segments.
 //!    Steps 4 and 5 repeat for each group.

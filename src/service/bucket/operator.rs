@@ -1,5 +1,5 @@
-//! Serves an operator's requests about the bucket, and exports its metrics. A server without a bucket needs both, too, if
-//! it has had one.
+//! Serves an operator's requests about the bucket, and exports its metrics. A server without a bucket needs both, too,
+//! if it has had one.
 
 use std::sync::Arc;
 use std::time::Duration;

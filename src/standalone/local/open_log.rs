@@ -197,7 +197,8 @@ impl OpenLog {
         open_log
     }
 
-    /// Tells a new `OpenLog` what its log has lost, so that nobody takes that for a truncation before the log is opened.
+    /// Tells a new `OpenLog` what its log has lost, so that nobody takes that for a truncation before the log is
+    /// opened.
     pub(crate) fn set_lost_start(&self, lost_start: Option<Range<Offset>>) {
         self.state.send_modify(|now| now.lost_start = lost_start);
     }
@@ -596,10 +597,11 @@ impl Drop for Joining {
     }
 }
 
-/// An `OpenLog`'s part in transactions: its stable offset, whether its log is open or not, and the saving of its aborts.
+/// An `OpenLog`'s part in transactions: its stable offset, whether its log is open or not, and the saving of its
+/// aborts.
 ///
-/// Invariant: a log follows the catalog only under the lock of the `OpenLog`'s state, and reads the catalog under that lock.
-/// So an older catalog never replaces a newer one, and a log that is being opened misses no change.
+/// Invariant: a log follows the catalog only under the lock of the `OpenLog`'s state, and reads the catalog under that
+/// lock. So an older catalog never replaces a newer one, and a log that is being opened misses no change.
 impl LogState {
     /// Brings the log and the published stable offset up to date. Without `numbers`, the open transactions stay.
     fn follow(&mut self, numbers: Option<&Numbers>) {

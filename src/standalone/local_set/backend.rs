@@ -33,8 +33,8 @@ pub(super) struct StandaloneBackend {
     pub(super) log_table: Arc<OpenLogTable>,
     pub(super) storage: Arc<Storage>,
     blocking: Arc<Semaphore>,
-    /// Held from the change of a log's entry until its `OpenLog` and its directory agree. Creations of single logs share
-    /// it, and so share writes of the catalog.
+    /// Held from the change of a log's entry until its `OpenLog` and its directory agree. Creations of single logs
+    /// share it, and so share writes of the catalog.
     altering: Arc<RwLock<()>>,
     /// Held from the evaluation of a change of rules or users until its commit, so that its outcomes are the real ones.
     changing_access: Arc<Mutex<()>>,

@@ -125,8 +125,8 @@ impl OpenLogTable {
         Ok(Arc::clone(open_log))
     }
 
-    /// Lets logs follow the catalog after a change of their transaction, and returns those that have an `OpenLog`. The others
-    /// follow when they get one. Never waits for the disk.
+    /// Lets logs follow the catalog after a change of their transaction, and returns those that have an `OpenLog`. The
+    /// others follow when they get one. Never waits for the disk.
     pub(super) fn follow_transactions(&self, ids: &[LogId]) -> Vec<Arc<OpenLog>> {
         let log_table = Vec::from_iter(ids.iter().filter_map(|id| self.existing(*id)));
         for open_log in &log_table {

@@ -2,12 +2,12 @@
 //!
 //! The steps in which a node repairs a damaged segment. `packing/repair.rs` says which parts make a sound pack.
 //!
-//! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is written
-//! in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.
+//! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is
+//! written in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.
 //!
 //! Invariants
-//! - The checkpoint covers all that the node had applied after the last part, so a restart keeps the truncations and the
-//!   successors for which a peer has left out records.
+//! - The checkpoint covers all that the node had applied after the last part, so a restart keeps the truncations and
+//!   the successors for which a peer has left out records.
 //! - The segment lies before the checkpoint's last one, which a restart cuts.
 //! - A repair that compacts further than the old segment was compacted keeps all rules of a compacting pass. But
 //!   nothing protects the records of a withheld segment from that, since the node has none of them.
