@@ -7,6 +7,8 @@ use super::{
 use crate::server::admission::{Action, Need, RequiredAccess};
 use crate::server::http::resource::Resource;
 
+const KNOWN: RequiredAccess = RequiredAccess::Known;
+const PER_LOG: RequiredAccess = RequiredAccess::PerLog;
 const APPEND: RequiredAccess = RequiredAccess::Needs(Need::Append);
 const READ: RequiredAccess = RequiredAccess::Needs(Need::Read);
 const SEE: RequiredAccess = RequiredAccess::Needs(Need::SeeOffsets);
@@ -35,23 +37,11 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
         single(Resource::at("/v1/records/{offset}")),
         about(Resource::at("/v1/log")),
         truncate(Resource::at("/v1/log/truncate")),
-        Resource::at("/v1/servers").with(
-            servers::__path_servers,
-            servers::servers,
-            RequiredAccess::Known,
-        ),
-        Resource::at("/v1/time").with(
-            time::__path_parse_time,
-            time::parse_time,
-            RequiredAccess::Known,
-        ),
+        Resource::at("/v1/servers").with(servers::__path_servers, servers::servers, KNOWN),
+        Resource::at("/v1/time").with(time::__path_parse_time, time::parse_time, KNOWN),
         bucket_status,
         bucket_flush,
-        Resource::at("/v1/logs").with(
-            logs::__path_list_logs,
-            logs::list_logs,
-            RequiredAccess::Known,
-        ),
+        Resource::at("/v1/logs").with(logs::__path_list_logs, logs::list_logs, KNOWN),
         about(Resource::at("/v1/logs/{log}"))
             .with(logs::__path_create_log, logs::create_log, CREATE)
             .with(logs::__path_configure_log, logs::configure_log, CHANGE)
@@ -79,31 +69,23 @@ pub(in crate::server::http) fn resources() -> Vec<Resource> {
             .with(cursors::__path_get_cursor, cursors::get_cursor, CURSORS)
             .with(cursors::__path_set_cursor, cursors::set_cursor, CURSORS)
             .with(cursors::__path_delete_cursor, cursors::delete_cursor, CURSORS),
-        Resource::at("/v1/groups").with(
-            groups::__path_list_groups,
-            groups::list_groups,
-            RequiredAccess::Known,
-        ),
+        Resource::at("/v1/groups").with(groups::__path_list_groups, groups::list_groups, KNOWN),
         Resource::at("/v1/groups/{group}")
-            .with(groups::__path_get_group, groups::get_group, RequiredAccess::PerLog)
-            .with(groups::__path_delete_group, groups::delete_group, RequiredAccess::PerLog),
+            .with(groups::__path_get_group, groups::get_group, PER_LOG)
+            .with(groups::__path_delete_group, groups::delete_group, PER_LOG),
         Resource::at("/v1/groups/{group}/reset").with(
             groups::__path_reset_group,
             groups::reset_group,
-            RequiredAccess::PerLog,
+            PER_LOG,
         ),
     ]
 }
 
 fn of_topics() -> [Resource; 3] {
     [
-        Resource::at("/v1/topics").with(
-            topics::__path_list_topics,
-            topics::list_topics,
-            RequiredAccess::Known,
-        ),
+        Resource::at("/v1/topics").with(topics::__path_list_topics, topics::list_topics, KNOWN),
         Resource::at("/v1/topics/{topic}")
-            .with(topics::__path_get_topic, topics::get_topic, RequiredAccess::PerLog)
+            .with(topics::__path_get_topic, topics::get_topic, PER_LOG)
             .with(topics::__path_create_topic, topics::create_topic, CREATE)
             .with(topics::__path_configure_topic, topics::configure_topic, CHANGE)
             .with(topics::__path_delete_topic, topics::delete_topic, DELETE),
@@ -126,7 +108,7 @@ fn of_bucket() -> [Resource; 2] {
         Resource::at("/v1/bucket/flush").with(
             bucket::__path_flush_bucket,
             bucket::flush_bucket,
-            RequiredAccess::PerLog,
+            PER_LOG,
         ),
     ]
 }
