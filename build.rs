@@ -7,7 +7,19 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         grpc::generate()?;
         grpc::generate_for_peers()?;
     }
+    link_debug_program_at_fixed_address();
     Ok(())
+}
+
+/// Tests start the debug program many thousand times. If it is position-independent, each start relocates 400,000
+/// pointers. Optimized builds stay position-independent.
+fn link_debug_program_at_fixed_address() {
+    let has =
+        |variable: &str, value: &str| std::env::var(variable).is_ok_and(|it| it.contains(value));
+    let is_dynamic = has("TARGET", "linux-gnu") && !has("CARGO_CFG_TARGET_FEATURE", "crt-static");
+    if has("PROFILE", "debug") && is_dynamic {
+        println!("cargo::rustc-link-arg-bins=-no-pie");
+    }
 }
 
 #[cfg(feature = "program")]
