@@ -245,13 +245,14 @@ impl Catalog {
 /// once in 16 million. Unlike a constant, a checksum leaves the ids of different logs as unlikely to collide as before.
 const CHECKSUM_BITS: u64 = (1 << 24) - 1;
 
-/// Decides whether a log is compressed, and which codec its topic has.
-///
-/// A topic without a setting *follows its producers*, as under Kafka's `compression.type=producer`: once the server has
-/// accepted a compressed batch, it stores that codec in the topic's definition, and compresses all partitions. A topic
-/// from before version 0.1.3 does so only if a client gives it that value.
-///
-/// The id of a log shows that it isn't such an old one. That needs no field, and backups and snapshots keep the id.
+// Decides whether a log is compressed, and which codec its topic has.
+//
+// A topic without a setting *follows its producers*, as under Kafka's `compression.type=producer`: once the server has
+// accepted a compressed batch, it stores that codec in the topic's definition, and compresses all partitions. A topic
+// from before version 0.1.3 does so only if a client gives it that value.
+//
+// The id of a log shows that it isn't such an old one. That needs no field, and backups and snapshots keep the id.
+
 impl LogId {
     /// Chooses the id of a new log.
     pub(crate) fn for_new_log(name: &LogName) -> LogId {

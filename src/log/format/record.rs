@@ -140,7 +140,8 @@ impl RecordRef<'_> {
     }
 }
 
-/// Record tags. A restored log keeps its id, so only the content of a record can show that it is another log.
+// Record tags. A restored log keeps its id, so only the content of a record can show that it is another log.
+
 impl RecordRef<'_> {
     /// The CRC-64 of the timestamp, key, headers and value. Clients keep tags, so it never changes.
     pub(crate) fn tag(&self) -> u64 {

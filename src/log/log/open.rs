@@ -498,10 +498,11 @@ fn start_background_sync(
     started.map(Some).map_err(failed)
 }
 
-/// What an open log does about lost segments, as [`Purpose::tolerates`] says.
-///
-/// A log that has lost its end is damaged. One that has lost its start works as before. That loss is reported until the
-/// log is truncated up to its oldest segment or further.
+// What an open log does about lost segments, as `Purpose::tolerates` says.
+//
+// A log that has lost its end is damaged. One that has lost its start works as before. That loss is reported until the
+// log is truncated up to its oldest segment or further.
+
 impl Log {
     /// Lets a log that has lost all segments continue after their offsets, if that suits the purpose. It then lacks
     /// only its start. Returns whether it has done so. The caller holds the lock.

@@ -748,8 +748,9 @@ pub(crate) struct Fingerprint {
     pub(crate) n_appended: u64,
 }
 
-/// Fingerprints of the applied state, which nodes compare to detect that they have diverged. Raft rules out divergence,
-/// but only as long as no node's disk goes back to an earlier state, as it does when it is restored from an image.
+// Fingerprints of the applied state, which nodes compare to detect that they have diverged. Raft rules out divergence,
+// but only as long as no node's disk goes back to an earlier state, as it does when it is restored from an image.
+
 impl EntryId {
     /// Whether no Raft log can have both entries, since terms never decrease along a log.
     pub(crate) const fn contradicts(self, other: EntryId) -> bool {

@@ -104,7 +104,8 @@ enum BlockError<E> {
     Caller(E),
 }
 
-/// Reads all frames of a sealed segment, plain or packed, to rewrite it.
+// Reads all frames of a sealed segment, plain or packed, to rewrite it.
+
 impl<E> From<CorruptReason> for BlockError<E> {
     fn from(reason: CorruptReason) -> Self {
         BlockError::Corrupt(reason)

@@ -144,8 +144,9 @@ impl Outcomes {
     }
 }
 
-/// Adds aborts to a log's outcomes that weren't made by its own catalog: those of a backup's source, and those by
-/// which a backup is settled.
+// Adds aborts to a log's outcomes that weren't made by its own catalog: those of a backup's source, and those by
+// which a backup is settled.
+
 impl AbortedRange {
     /// The abort of one number, whose records lie before `end`.
     pub(in crate::log) const fn of(number: u64, end: Offset) -> AbortedRange {

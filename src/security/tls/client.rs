@@ -166,8 +166,9 @@ pub struct TlsConnector {
     alpn: Alpn,
 }
 
-/// Connecting to a server: TCP and the TLS handshake, at the first of its addresses that completes both. Tonic accepts
-/// a [`TlsConnector`] for its channels.
+// Connecting to a server: TCP and the TLS handshake, at the first of its addresses that completes both. Tonic accepts
+// a `TlsConnector` for its channels.
+
 impl ClientTls {
     /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
     /// deadline of its own.

@@ -201,7 +201,8 @@ pub(crate) struct BucketTask {
     task: JoinHandle<()>,
 }
 
-/// The task that runs a server's cycles: at each interval, early if a disk is filling up, and when an operator asks.
+// The task that runs a server's cycles: at each interval, early if a disk is filling up, and when an operator asks.
+
 impl Logs {
     /// The last offset of a log that the bucket has in a pack, as far as this server knows. Never waits.
     pub(crate) fn last_packed(&self, log: LogId) -> Option<Offset> {

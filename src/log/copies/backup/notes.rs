@@ -635,8 +635,9 @@ fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, PartitionProgress
     Ok((id, PartitionProgress { max_end, complete_us, has_reached_end, expires_us }))
 }
 
-/// The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
-/// The file `logs/final-ends` has their ends after `--final`. `docs/internals/format-kafka-backup.md` specifies both.
+// The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
+// The file `logs/final-ends` has their ends after `--final`. `docs/internals/format-kafka-backup.md` specifies both.
+
 impl CatalogReader {
     pub(crate) fn is_of_kafka(&self) -> bool {
         self.file.folder.is_of_kafka()
@@ -834,10 +835,11 @@ impl PromotionStage {
     }
 }
 
-/// The plan of a promotion: where each log of a copy ends, and where its new records begin.
-/// `docs/internals/format-catalog.md` specifies its bytes.
-///
-/// The plan is the content of the file `incomplete` while it is carried out, and of `logs/promoted` from then on.
+// The plan of a promotion: where each log of a copy ends, and where its new records begin.
+// `docs/internals/format-catalog.md` specifies its bytes.
+//
+// The plan is the content of the file `incomplete` while it is carried out, and of `logs/promoted` from then on.
+
 impl CatalogReader {
     pub(crate) fn promotion_stage(&self) -> Option<PromotionStage> {
         let folder = &self.file.folder;

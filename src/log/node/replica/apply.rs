@@ -335,7 +335,8 @@ struct Captured {
     saved_bytes: u64,
 }
 
-/// Takes checkpoints while the applier keeps running, and decides how much of the WAL may be purged after them.
+// Takes checkpoints while the applier keeps running, and decides how much of the WAL may be purged after them.
+
 impl StoredLog {
     /// Whether the active segment has trimmed records. It has to be sealed before it can be removed.
     fn needs_sealing(&self) -> bool {

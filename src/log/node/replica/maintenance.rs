@@ -383,8 +383,9 @@ impl Replica {
 /// next request within this time.
 const COPY_HOLD: Duration = Duration::from_secs(120);
 
-/// Packs the logs of a node. Each node packs independently of the others. It rewrites only the segments before the last
-/// one in its checkpoint, because a restart cuts the log back into that last segment, and a pack can't be cut.
+// Packs the logs of a node. Each node packs independently of the others. It rewrites only the segments before the last
+// one in its checkpoint, because a restart cuts the log back into that last segment, and a pack can't be cut.
+
 impl AppliedLog {
     /// Pauses compaction of this log, because a peer is copying it for a snapshot. If this node purged delete markers
     /// that the peer hasn't copied yet, the peer would have to start again. If it compacted beyond the snapshot's end,

@@ -573,8 +573,9 @@ pub(super) fn commit(
     identity.save_with_wal(&raft)
 }
 
-/// Offline operations on a node's directory, with or without a WAL: inspecting it, forcing a new cluster, and detaching
-/// it from a cluster that never started.
+// Offline operations on a node's directory, with or without a WAL: inspecting it, forcing a new cluster, and detaching
+// it from a cluster that never started.
+
 impl MemberLog {
     /// The identity and membership of the node in `dir`; `None` if it belongs to no cluster. The node may be running.
     ///

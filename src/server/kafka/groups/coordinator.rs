@@ -434,10 +434,11 @@ impl Size {
 /// How long a group is remembered, unless `--group-retention` is shorter. This is the interval of Kafka's clean-up.
 const LIFETIME: Duration = Duration::from_secs(600);
 
-/// Remembers the groups that were used recently, so that one without members and offsets is still `Empty`.
-///
-/// Kafka keeps such a group until its next clean-up, and scripts rely on that: they delete a topic, which takes the
-/// offsets with it, and then the group. Nothing is stored, so a new coordinator doesn't know these groups.
+// Remembers the groups that were used recently, so that one without members and offsets is still `Empty`.
+//
+// Kafka keeps such a group until its next clean-up, and scripts rely on that: they delete a topic, which takes the
+// offsets with it, and then the group. Nothing is stored, so a new coordinator doesn't know these groups.
+
 impl LastUse {
     fn keeps_group(&self, catalog: &Catalog) -> bool {
         let exists = |(name, id): &(LogName, LogId)| catalog.get(name).is_ok_and(|it| it.id == *id);
