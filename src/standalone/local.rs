@@ -2,7 +2,7 @@
 //!
 //! Appends wait, within a budget, for a storage thread (`pool`). That passes all waiting batches of a log to it as one
 //! group commit (`group`), so concurrent requests share one write and one sync, and no worker of the runtime blocks in
-//! `fdatasync`. An `open_log` is one log, and `storage` what all logs of a server share.
+//! `fdatasync`. `open_log` has the state of one log, and `storage` has what all logs of a server share.
 
 mod group;
 pub(crate) mod open_log;

@@ -149,10 +149,10 @@ fn serve(
         let message = format!("{dir} belongs to a node of a cluster, which `dev` doesn't run");
         return Err(Failure::usage(message).hint("use `proglog serve`, or leave out --dir").into());
     }
-    let record_outcome = if args.has_dir { "is kept" } else { "is removed" };
+    let outcome = if args.has_dir { "is kept" } else { "is removed" };
     let syncs = server.topic_defaults().syncs_appends;
     let risk = if syncs { "" } else { "appends aren't synced to disk, and " };
-    context.note(&format!("for trials and tests only: {risk}{dir} {record_outcome} at the end"));
+    context.note(&format!("for trials and tests only: {risk}{dir} {outcome} at the end"));
     log_dir::check_complete(&context.root)?;
     copy_time::check_promoted(&context.root)?;
     args.topic.iter().try_for_each(|topic| topic.create(&context.root, &server))?;

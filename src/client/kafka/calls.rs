@@ -220,7 +220,7 @@ impl Drop for Chunks<'_> {
     }
 }
 
-// Asks for topics, their settings, and the offsets of their partitions. Each function here makes one attempt.
+// Asks for topics, their settings, and the offsets of their partitions. Each function below makes one attempt.
 
 /// The most topics in a request for settings. Each takes about 2 KB of the response.
 const TOPICS_PER_REQUEST: usize = 500;

@@ -64,7 +64,7 @@ pub(crate) fn report(before: Option<&ServiceError>, rejection: Option<&ServiceEr
     if let Some(LogError::DiskHangs { .. }) = before.and_then(ServiceError::cause) {
         tracing::info!("the disk is no longer stalled");
     }
-    // `leader_changes`, `events`, `disk` and `disk_full` log the reasons that pass by themselves.
+    // `monitor`, `events`, `disk` and `shared_log` log the reasons that pass by themselves.
     if let Some(rejection) = rejection.filter(|rejection| is_final(rejection)) {
         tracing::error!(code = rejection.code.name(), "{rejection}; {}", rejection.hint());
     }

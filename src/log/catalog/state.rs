@@ -54,7 +54,7 @@ pub struct Catalog {
     pub(in crate::log) features: FeatureSet,
     /// Set once packs may have counts, and never unset.
     pub(crate) baselines: Option<Baselines>,
-    /// The logs of the topics that are being restored; see `staging`.
+    /// The logs of the topics that are being restored; see `rules`.
     staged: RedBlackTreeMapSync<LogName, LogEntry>,
     /// With the default log.
     logs: RedBlackTreeMapSync<LogName, LogEntry>,

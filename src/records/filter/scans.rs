@@ -106,20 +106,20 @@ fn one_by_one(mut scan: Scan) -> Vec<Record> {
     Vec::from_iter(std::iter::from_fn(|| Some(scan.next_record()?.unwrap().to_record())))
 }
 
-/// Compares a visit of `offsets` with a plain loop over `all`. The visitor stops at about one in `max_wait` matches,
+/// Compares a visit of `offsets` with a plain loop over `all`. The visitor stops at about one in `stop_every` matches,
 /// and then goes on. Returns the number of matches.
 fn compare(
     mut scan: Scan,
     offsets: Range<Offset>,
     all: &[Record],
     conditions: &Conditions,
-    max_wait: u32,
+    stop_every: u32,
 ) -> usize {
     let filter = conditions.to_filter();
     let mut random = fastrand::Rng::with_seed(offsets.start.0);
     let mut found = Vec::new();
     let mut take = |record: &RecordRef<'_>| {
-        let is_taken = random.u32(..max_wait) > 0;
+        let is_taken = random.u32(..stop_every) > 0;
         found.extend(is_taken.then(|| record.to_record()));
         is_taken
     };
@@ -167,8 +167,8 @@ fn a_long_search_selects_what_a_plain_loop_does() {
 
     let all = one_by_one(log.scan(Offset(0)).unwrap());
     let conditions = Conditions { grep: Regex::new("^refund").ok(), ..Conditions::default() };
-    for (to, max_wait) in [(2400, u32::MAX), (2000, 50), (1777, 3)] {
+    for (to, stop_every) in [(2400, u32::MAX), (2000, 50), (1777, 3)] {
         let scan = log.scan(Offset(0)).unwrap();
-        assert!(compare(scan, Offset(0)..Offset(to), &all, &conditions, max_wait) > 100);
+        assert!(compare(scan, Offset(0)..Offset(to), &all, &conditions, stop_every) > 100);
     }
 }

@@ -114,7 +114,7 @@ impl Debug for Traces {
 }
 
 // The HTTP client of the exporter. Each request gets a connection of its own. A connector makes the connections, so
-// this module needs to know nothing of TLS.
+// the client needs to know nothing of TLS.
 
 /// The longest response of a collector that is read.
 const MAX_RESPONSE_BYTES: usize = 1 << 20;

@@ -211,12 +211,12 @@ fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -> io::Resul
     }
 
     let Some(offsets) = offsets else {
-        let record_outcome = if set_aside.is_some() {
+        let outcome = if set_aside.is_some() {
             "set aside, because the source has replaced its topic"
         } else {
             "deleted, because the source has deleted it"
         };
-        return writeln!(out, "{name}: {record_outcome}").and_then(|()| out.flush());
+        return writeln!(out, "{name}: {outcome}").and_then(|()| out.flush());
     };
 
     write!(out, "{name}: {} copied", counted(*n_copied, "record"))?;

@@ -73,7 +73,7 @@ pub(crate) struct Link {
     pub(crate) links: Links,
     pub(crate) to: u64,
     pub(crate) peer: Peer,
-    /// The kind of `stream_append`: entries or heartbeats.
+    /// The kind of connection that `stream_append` uses: for entries or for heartbeats.
     pub(crate) channel_kind: ChannelKind,
 }
 

@@ -1,4 +1,4 @@
-//! Removes the oldest records of an `OpenLog`'s log, or evicts them.
+//! Removes the oldest records of a server's log, or evicts them.
 //!
 //! Invariant: the catalog has the log's start durably before any local file goes. Otherwise a crash would make evicted
 //! records look removed, or removed records look evicted.
@@ -159,7 +159,7 @@ impl OpenLog {
     }
 }
 
-/// Kafka's DeleteRecords in an `OpenLog`'s log. `src/log/log/maintenance.rs` explains where the new start is stored.
+/// Kafka's DeleteRecords in a server's log. `src/log/log/maintenance.rs` explains where the new start is stored.
 impl OpenLog {
     /// See [`Backend::delete_records`](crate::service::Backend::delete_records). Blocks.
     pub(crate) fn delete_records(self: &Arc<Self>, offset: Offset) -> Result<Offset, LogError> {
