@@ -25,7 +25,7 @@
 //! | file | job |
 //! | --- | --- |
 //! | `opening`, `open_files` | opens the files on demand, and bounds how many stay open |
-//! | `record_search` | finds a record without a usable entry, the start of a scan, a record's time, and its stored batch |
+//! | `record_search` | finds a record without a usable entry, a scan's start, a record's time, and its stored batch |
 //! | `segment_list` | the segments of a log, in order |
 //! | `pack`, `packed` | *packs*: sealed segments that were rewritten, to compress or compact them |
 //! | `own_store` | recognizes a store that was replaced from outside |

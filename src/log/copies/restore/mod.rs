@@ -13,7 +13,7 @@
 //! `step` and `swap` have these requests, `chunk` verifies and writes records, and `source` reads the directory.
 //! `retained` finds the records that a server would keep. `newer` adds other records behind the backup's, and `live`
 //! merges those of a live log with them. `cover` says where the backup can stand in for a damaged live log. The
-//! catalog's rules are in `catalog/state/rules.rs` and `replacement.rs`.
+//! catalog's rules are in `catalog/state/rules.rs`.
 
 pub(super) mod chunk;
 #[cfg(feature = "program")]
