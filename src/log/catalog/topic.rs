@@ -51,7 +51,7 @@ pub(crate) enum TopicAction {
 }
 
 impl LogName {
-    /// Rejects a name that no new topic may have.
+    /// Rejects a name that no new topic may have. Restores ask this, too, but the creation of a log doesn't.
     pub(in crate::log) fn check_new_topic(&self) -> Result<(), CatalogError> {
         if KAFKA_INTERNAL.contains(&self.as_str()) {
             let reason = "Kafka's tools take it for an internal topic, which proglog doesn't have";

@@ -1,4 +1,6 @@
 //! Turns the records of one log into the text that `read` prints.
+//!
+//! The plain values of a single log bypass this file: `Printer::print` writes them itself.
 
 use std::io::{self, Write};
 use std::sync::Arc;
