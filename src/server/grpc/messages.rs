@@ -247,7 +247,8 @@ where
         if let Some(data) = frame.data_ref().filter(|data| !data.is_empty()) {
             self.reserve(data)?;
             if let Some(lease) = &mut self.lease {
-                lease.renew()?;
+                // Only a status keeps its code in the boxed error of a body.
+                lease.renew().map_err(Status::from)?;
             }
         }
         Poll::Ready(Some(Ok(frame)))
