@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::error::BackupError;
 use crate::log::LogEntry;
-use crate::log::copies::backup::notes::AsOf;
+use crate::log::copies::backup::as_of::AsOf;
 
 /// Gets the notes and the progress of a run. Warnings go to `tracing`.
 pub(crate) trait Observer: Sync {

@@ -11,7 +11,7 @@ use super::outcome::Outcome;
 use crate::error::ErrorClass;
 use crate::log::copies::backup::BackupDir;
 use crate::log::copies::backup::kept_ids::KeptIds;
-use crate::log::copies::backup::notes::PromotionStage;
+use crate::log::copies::backup::promotion_plan::PromotionStage;
 use crate::log::fs::OsFileSystem;
 use crate::log::{Catalog, Cursor, LogChoice, LogEntry, LogError, LogName, Offset};
 use crate::text::time::display_time;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use super::error::BackupError;
 use crate::error::{ErrorClass, StableCode};
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::cut::{Decided, StableOffsets};
 use crate::log::copies::backup::kept_ids::KeptIds;
 use crate::log::copies::backup::log_copy::SourceOutcomes;
-use crate::log::copies::backup::notes::AsOf;
 use crate::log::{
     Baselines, CatalogReader, FileLoss, FrameForm, Frames, LogEntry, LogError, LogId, LogName,
     LogReader, Offset, StoredFeature,

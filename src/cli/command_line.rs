@@ -253,7 +253,7 @@ fn record_typed_flags(cli: &mut Cli, matches: &ArgMatches) {
 /// Leaves the command only the directory or the server that it has to use.
 fn choose_target(cli: &mut Cli, target: LogTarget) {
     cli.command.choose(target);
-    // The directory may be meant although a default server is set, so `entry::check` then asks for a flag.
+    // The directory may be meant although a default server is set, so `intended_log::check` then asks for a flag.
     if let Command::Truncate(args) = &mut cli.command
         && target == LogTarget::AsNamed
         && log_dir::is_standalone(&cli.global.context().root)

@@ -3,7 +3,7 @@
 //! Data goes to standard output and everything else to standard error. Errors propagate as `anyhow::Error`, and
 //! `reporting/failure.rs` turns them into one report.
 //!
-//! `command_line` parses the `args`, and `entry` checks that they leave no doubt about the log, and runs the
+//! `command_line` parses the `args`, `intended_log` checks that they leave no doubt about the log, and `entry` runs the
 //! command. Each folder imports only those listed after it: `commands` (the subcommands), `parsing` (flags,
 //! configuration, help), `target` (a directory or a server), `system` (signals, files), `reporting` (output, errors).
 //!
@@ -18,6 +18,7 @@ mod args;
 mod command_line;
 mod commands;
 mod entry;
+mod intended_log;
 mod parsing;
 mod reporting;
 #[cfg(feature = "simulation")]

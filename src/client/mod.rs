@@ -55,8 +55,8 @@ pub use crate::records::filter::{BadPattern, RecordFilter};
 pub use crate::records::partitioner::Partitioner;
 pub use crate::security::PasswordError;
 pub(crate) use address::authority;
-pub use append::{Appender, PendingOffset};
-pub use append::{
+pub use append::appender::{Appender, PendingOffset};
+pub use append::topic_producer::{
     FailedPartition, PartitionAppended, TopicAppendError, TopicProducer, TopicProducerConfig,
 };
 pub use calls::Client;

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use futures_util::{Stream, StreamExt, stream};
 use tonic::{Request, Response, Status, Streaming};
 
-use super::member::local_member::{Member, committed_in};
+use super::member::divergence::committed_in;
+use super::member::local_member::Member;
 use super::member::node_state::NodeState;
 use super::member::outcome::to_rejection;
 use super::member::request::to_log;

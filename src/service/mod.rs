@@ -64,6 +64,7 @@ pub(crate) mod search;
 mod stats;
 mod times;
 pub(crate) mod transactions;
+mod trust_lease;
 mod types;
 
 pub(crate) use crate::bucket::PendingDownload;

@@ -1,7 +1,7 @@
 //! The packer: one thread that compresses and compacts the sealed segments of all logs of a server, one log at a time.
 //! `schedule` decides what is due, and `run` runs one pass. `log/packing` explains the pass itself.
-//! A size limit can make a pass due at once. The same thread merges the small packs of restored logs, and completes the
-//! logs' time indexes.
+//! A size limit can make a pass due at once (`urgency`). The same thread merges the small packs of restored logs
+//! (`chunk_merger`), and completes the logs' time indexes (`time_indexer`).
 //!
 //! Four things decide which records a log keeps and how much disk it takes: the packer, retention, the disk watermarks
 //! and holding cursors. They act concurrently, so each pair of them has rules. `tests/engine/packer_pairs.rs` tests
@@ -41,31 +41,33 @@
 //! commands from its WAL again. A pack can't be reset like that, so a pass takes only segments that a checkpoint
 //! covers. If newer segments are due, the packer first asks the node for a new checkpoint.
 
+mod chunk_merger;
 mod keep_from;
 mod run;
 mod schedule;
+mod time_indexer;
+mod urgency;
 
 use std::collections::BTreeMap;
 use std::io;
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use self::chunk_merger::ChunkMerger;
 use self::run::PassRun;
 use self::schedule::{PackerStep, Policy, Schedule, Shape, Situation};
+use self::time_indexer::TimeIndexer;
+use self::urgency::Urgency;
 use super::backend::{LogTable, ServedLog};
 use super::bucket::retention::WholeLog;
 use crate::error::StableCode;
 use crate::log::{
     Catalog, CatalogError, Change, DEFAULT_COMPACT_MEMORY_BYTES, LogEntry, LogError, LogId,
-    LogName, LogSettings, MAX_ACTIVE_BYTES, MAX_SMALL_SEGMENTS, MIN_TIME_INDEXED_BYTES, Offset,
-    PackOptions, PackStatus, SegmentInfo, StoredFeature, Waiting, max_segment_bytes, share,
+    LogSettings, Offset, PackOptions, PackStatus, StoredFeature, Waiting, max_segment_bytes,
 };
 use crate::retention::enforcer::RetainedLog;
-use crate::service::{Background, DiskUse, TemporaryBytes};
+use crate::service::{Background, TemporaryBytes};
 use crate::telemetry::PackFigures;
-use run::{may_pack, with_low_priority};
-use schedule::LowerLimit;
 
 pub(super) use self::keep_from::KeepFrom;
 pub(crate) use self::keep_from::compactable_to;
@@ -470,335 +472,4 @@ fn refresh_status(
     }
     schedule.status.active_bytes = active.map_or(0, |it| it.store_bytes + it.index_bytes);
     Ok(())
-}
-
-// Decides when a pass can't wait for the schedule, because the records that it would take count nothing towards the
-// log's size limit. Such a pass includes the active segment, and runs without a delay. This code does no I/O.
-
-/// Less than this is never worth an urgent compaction, or a tiny limit would cause one for each append.
-const MIN_DIRTY_BYTES: u64 = 64 << 10;
-
-/// A pass that is due at once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct UrgentPass {
-    /// The records below this offset have to be sealed first.
-    end: Offset,
-    /// Whether the pass compacts. If not, it only compresses.
-    compacts: bool,
-    /// The offset up to which holds and the minimum lag let the pass go.
-    released_to: Offset,
-}
-
-/// The urgent passes of one log.
-///
-/// A pass may have to leave records waiting, for example damaged ones. Only newer ones make the next pass due, so a
-/// log that stays above its limit isn't packed again for each append.
-#[derive(Debug, Default)]
-struct Urgency {
-    /// The pass that is due, until it has ended. A node may have to put it off, and needn't seal again then.
-    due: Option<UrgentPass>,
-    /// How far the last pass of each kind was to go.
-    compacted_to: Offset,
-    compressed_to: Offset,
-}
-
-impl Urgency {
-    /// Whether some of the records that a log had when its compression was turned off may still be uncompressed.
-    fn has_left_over(&self, compress_to: Offset, offsets: &Range<Offset>) -> bool {
-        offsets.start.max(self.compressed_to) < compress_to.min(offsets.end)
-    }
-
-    /// The pass that is due at once, if there is one.
-    fn next_pass(
-        &mut self,
-        policy: Policy,
-        status: &PackStatus,
-        segments: &[SegmentInfo],
-        lower_limit: LowerLimit<'_>,
-    ) -> Result<Option<UrgentPass>, LogError> {
-        if self.due.is_none_or(|due| due.compacts && !policy.compact) {
-            self.due = self.find_pass(policy, status, segments, lower_limit)?;
-        }
-        Ok(self.due)
-    }
-
-    fn find_pass(
-        &self,
-        policy: Policy,
-        status: &PackStatus,
-        segments: &[SegmentInfo],
-        lower_limit: LowerLimit<'_>,
-    ) -> Result<Option<UrgentPass>, LogError> {
-        let start = segments.first().map_or(Offset(0), |first| first.base_offset);
-        let end = segments.last().map_or(Offset(0), |active| active.next_offset);
-        let compression = |end| Some(UrgentPass { end, compacts: false, released_to: end });
-        if !policy.compress && self.has_left_over(policy.compress_to, &(start..end)) {
-            return Ok(compression(policy.compress_to.min(end)));
-        }
-
-        let Some(limit) = policy.size_limit else { return Ok(None) };
-        if bytes_within(segments, start..end) <= limit {
-            return Ok(None);
-        }
-
-        let dirty_from = status.clean_to.max(self.compacted_to);
-        // A pass rewrites the older records, too. Under a legacy limit, those may be far more than the limit.
-        let min_bytes = (limit.max(status.clean_bytes) / 4).max(MIN_DIRTY_BYTES);
-        let is_enough = |to| bytes_within(segments, dirty_from..to) >= min_bytes;
-        // Finding the released records may read files, so that comes last.
-        if policy.compact && is_enough(end) {
-            let released_to = lower_limit(end)?;
-            if is_enough(released_to) {
-                return Ok(Some(UrgentPass { end, compacts: true, released_to }));
-            }
-        }
-
-        let uncompressed_bytes = (status.uncompressed_bytes + status.active_bytes)
-            .min(bytes_within(segments, self.compressed_to..end));
-        let is_due = policy.compress && uncompressed_bytes >= policy.segment_bytes;
-        Ok(if is_due { compression(end) } else { None })
-    }
-
-    /// Notes that the pass has taken all that it could.
-    fn finish(&mut self) {
-        match self.due.take() {
-            Some(pass) if pass.compacts => self.compacted_to = pass.released_to,
-            Some(pass) => self.compressed_to = pass.released_to,
-            None => {}
-        }
-    }
-
-    /// Notes that the pass has failed. The next attempt includes the records that arrive meanwhile.
-    const fn abandon(&mut self) {
-        self.due = None;
-    }
-}
-
-/// About the size of the records at these offsets.
-fn bytes_within(segments: &[SegmentInfo], offsets: Range<Offset>) -> u64 {
-    let part = |it: &SegmentInfo| {
-        let n_within = it.next_offset.min(offsets.end).since(it.base_offset.max(offsets.start));
-        share(it.store_bytes + it.index_bytes, n_within, it.next_offset.since(it.base_offset))
-    };
-    segments.iter().map(part).sum()
-}
-
-// Merges the small packs of restored logs, which get one for each chunk that is compressed or has gaps.
-//
-// A restore may be faster than the merging, which therefore goes on after a log is published. A restart ends it
-// there, and that only leaves more files.
-
-/// How long the merges of one tick may keep the packer from the other logs.
-const MAX_TURN: Duration = Duration::from_secs(2);
-
-/// A merge needs space for its new pack, and must not take the last of it from appends.
-const MIN_FREE_BYTES: u64 = 4 * MAX_ACTIVE_BYTES;
-
-/// The logs that have been staged, and may still have packs to merge.
-#[derive(Default)]
-struct ChunkMerger(BTreeMap<LogId, Restored>);
-
-struct Restored {
-    name: LogName,
-    /// Where the sealed segments ended when the log was first seen published.
-    end: Option<Offset>,
-    /// Nothing is left to merge below this offset.
-    merged_to: Offset,
-}
-
-impl ChunkMerger {
-    fn tick(&mut self, table: &dyn LogTable) {
-        let Ok(catalog) = table.catalog() else { return };
-        for log in catalog.staged_logs() {
-            self.0.entry(log.id).or_insert_with(|| Restored {
-                name: log.name.clone(),
-                end: None,
-                merged_to: Offset(0),
-            });
-        }
-        let deadline = Instant::now() + MAX_TURN;
-        self.0.retain(|id, restored| {
-            let Ok(entry) = catalog.find_stored(&restored.name, Some(*id)) else { return false };
-            match restored.merge(table, &catalog, entry, deadline) {
-                // The log has been deleted or closed meanwhile.
-                Ok(()) | Err(LogError::Catalog(_) | LogError::Closed) => {}
-                Err(error) => {
-                    tracing::warn!(log = entry.name.as_str(), %error, "small packs weren't merged")
-                }
-            }
-            restored.end.is_none_or(|end| restored.merged_to < end)
-        });
-    }
-}
-
-impl Restored {
-    fn merge(
-        &mut self,
-        table: &dyn LogTable,
-        catalog: &Catalog,
-        entry: &LogEntry,
-        deadline: Instant,
-    ) -> Result<(), LogError> {
-        let log = table.log(entry)?;
-        let segments = log.segments();
-        let sealed_end = segments.last().map_or(Offset(0), |active| active.base_offset);
-        if !catalog.is_staged(&entry.name, entry.id) {
-            self.end.get_or_insert(sealed_end);
-        }
-        let before = self.end.unwrap_or(sealed_end).min(log.pass_limit());
-        if segments.len() <= MAX_SMALL_SEGMENTS {
-            self.merged_to = before;
-        }
-
-        let may_merge =
-            || may_pack(table) && !lacks_space(table, &*log) && !log.is_pass_in_the_way();
-        while self.merged_to < before && Instant::now() < deadline && may_merge() {
-            let mut has_merged = false;
-            let merged = log.with_files(&mut |files| {
-                let needed_bytes = table.min_free_bytes() + MIN_FREE_BYTES;
-                if DiskUse::measure(files.path())
-                    .is_ok_and(|disk| disk.available_bytes < needed_bytes)
-                {
-                    return Ok(());
-                }
-                has_merged =
-                    with_low_priority(|| files.merge_chunks(before, catalog.pack_layout(entry)))
-                        .map_err(|error| {
-                        LogError::io("start a thread to pack", files.path(), error)
-                    })??;
-                Ok(())
-            });
-
-            // Don't retry a failed merge until the log has a new segment.
-            if !has_merged {
-                self.merged_to = before;
-            }
-            merged?;
-        }
-        Ok(())
-    }
-}
-
-// Keeps the time indexes of a server's logs complete. That is mostly cheap, but old records and stored batches have to
-// be read, so the work gets only a small share of each tick.
-
-/// The time for all logs in one tick.
-const BUDGET: Duration = Duration::from_millis(50);
-
-/// The pause before a complete index takes up new records.
-const PAUSE: Duration = Duration::from_secs(10);
-
-#[derive(Default)]
-struct TimeIndexer {
-    visits: BTreeMap<LogId, Visit>,
-}
-
-/// The last visit of a log.
-#[derive(Clone, Copy)]
-struct Visit {
-    at: Instant,
-    /// The end of the log then, unless work was left.
-    completed_to: Option<Offset>,
-}
-
-impl TimeIndexer {
-    /// Visits the logs that are due, beginning with the one that has waited longest.
-    fn tick(&mut self, table: &dyn LogTable) {
-        let Ok(catalog) = table.catalog() else { return };
-        let previous = std::mem::take(&mut self.visits);
-        let mut due = Vec::new();
-        for entry in catalog.logs() {
-            let last = previous.get(&entry.id).copied();
-            self.visits.extend(last.map(|last| (entry.id, last)));
-            if table.log(entry).is_ok_and(|log| is_due(&*log, last)) {
-                due.push((last.map(|last| last.at), entry));
-            }
-        }
-        due.sort_by_key(|(last_at, _)| *last_at);
-
-        let started = Instant::now();
-        for (_, entry) in due {
-            let Some(budget) = BUDGET.checked_sub(started.elapsed()) else { break };
-            let Ok(log) = table.log(entry) else { continue };
-            let offsets = log.offsets();
-            let mut is_complete = true;
-            // Skip a log that can't be opened. Its clients get that error.
-            let _ = log.with_files(&mut |files| {
-                is_complete = files.index_times(offsets.clone(), budget);
-                Ok(())
-            });
-            let completed_to = is_complete.then_some(offsets.end);
-            self.visits.insert(entry.id, Visit { at: Instant::now(), completed_to });
-        }
-    }
-}
-
-fn is_due(log: &dyn ServedLog, last: Option<Visit>) -> bool {
-    match last {
-        Some(Visit { completed_to: None, .. }) => true,
-        Some(Visit { completed_to: Some(end), at }) => {
-            at.elapsed() >= PAUSE && end != log.offsets().end
-        }
-        None => {
-            let sizes = log.segments().into_iter().map(|it| it.store_bytes + it.index_bytes);
-            sizes.sum::<u64>() >= MIN_TIME_INDEXED_BYTES
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-
-    const COMPACT: Policy = Policy {
-        compress: false,
-        compress_to: Offset(0),
-        compact: true,
-        purges: false,
-        max_lag: Duration::MAX,
-        delay: Duration::MAX,
-        size_limit: Some(1_000_000),
-        segment_bytes: 100_000,
-    };
-    const NO_HOLD: u64 = u64::MAX;
-
-    /// The end of the pass that is due in a log of `n_records`, which take 10 kB each. The first 80 are packed.
-    fn due(urgency: &mut Urgency, policy: Policy, n_records: u64, hold: u64) -> Option<u64> {
-        let segments = [SegmentInfo::new(Offset(0)..Offset(n_records), 10_000 * n_records, 0)];
-        let active_bytes = 10_000 * (n_records - 80);
-        let status = PackStatus { clean_to: Offset(80), active_bytes, ..PackStatus::default() };
-        let lower_limit = &mut |limit: Offset| Ok(limit.min(Offset(hold)));
-        let pass = urgency.next_pass(policy, &status, &segments, lower_limit).expect("a result");
-        pass.map(|pass| pass.end.0)
-    }
-
-    #[test]
-    fn compaction_is_due_above_the_limit_once_a_quarter_of_it_is_released() {
-        let urgency = &mut Urgency::default();
-        assert_eq!(due(urgency, Policy { size_limit: None, ..COMPACT }, 500, NO_HOLD), None);
-        assert_eq!(
-            due(urgency, Policy { size_limit: Some(1_100_000), ..COMPACT }, 110, NO_HOLD),
-            None
-        );
-        assert_eq!(due(urgency, COMPACT, 104, NO_HOLD), None);
-        assert_eq!(due(urgency, Policy { size_limit: Some(1), ..COMPACT }, 86, NO_HOLD), None);
-        assert_eq!(due(urgency, COMPACT, 500, 104), None);
-        assert_eq!(due(urgency, COMPACT, 500, 105), Some(500));
-        assert_eq!(due(urgency, Policy { compact: false, ..COMPACT }, 500, NO_HOLD), None);
-    }
-
-    #[test]
-    fn records_that_a_pass_had_to_leave_do_not_make_the_next_one_due() {
-        let compress = Policy { compress: true, compact: false, ..COMPACT };
-        for (policy, n_new) in [(COMPACT, 25), (compress, 10)] {
-            let urgency = &mut Urgency::default();
-            assert_eq!(due(urgency, policy, 500, NO_HOLD), Some(500));
-            assert_eq!(due(urgency, policy, 501, NO_HOLD), Some(500), "it would seal again");
-            urgency.finish();
-            assert_eq!(due(urgency, policy, 499 + n_new, NO_HOLD), None);
-            assert_eq!(due(urgency, policy, 500 + n_new, NO_HOLD), Some(500 + n_new));
-        }
-    }
 }

@@ -2,7 +2,7 @@
 //!
 //! The library compiles this file as a module of its log, since the codec is private to that.
 
-use crate::log::copies::backup::notes::AsOf;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::format::checksum;
 
 /// Takes `bytes` as a whole file, and as the lines of one with a valid checksum.

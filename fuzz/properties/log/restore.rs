@@ -14,7 +14,7 @@ use super::journal::pieces;
 use crate::log::catalog::codec::encode;
 use crate::log::catalog::tail::replay;
 use crate::log::catalog::{Change, Extent, LogEntry, LogSettings};
-use crate::log::copies::backup::notes::PromotionPlan;
+use crate::log::copies::backup::promotion_plan::PromotionPlan;
 use crate::log::copies::restore::{ChunkHead, RestoredLog, VerifiedChunk};
 use crate::log::format::frame;
 use crate::log::format::message::MessageReader;

@@ -8,7 +8,7 @@ use crate::backup::error::{BackupError, LossCause};
 use crate::backup::mismatch;
 use crate::backup::outcome::Copied;
 use crate::client::kafka::{PartitionBounds, PartitionId, PartitionRange};
-use crate::log::copies::backup::notes::PartitionProgress;
+use crate::log::copies::backup::kafka_source::PartitionProgress;
 use crate::log::{BatchCodec, LogEntry, LogSettings, Offset};
 
 /// What a run remembers about a copy, so that a pass needn't open the logs that have no new records.

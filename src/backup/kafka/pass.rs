@@ -23,7 +23,7 @@ use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, PartitionId};
 use crate::error::StableCode;
-use crate::log::copies::backup::notes::{KafkaSource, PartitionProgress};
+use crate::log::copies::backup::kafka_source::{KafkaSource, PartitionProgress};
 use crate::log::node::replica::MAX_FRAME_BYTES;
 use crate::log::{Catalog, Cursor, DEFAULT_MAX_LOGS, LogEntry, LogId, LogName, Offset};
 use crate::text::time::now_us;

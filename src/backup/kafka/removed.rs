@@ -12,7 +12,7 @@ use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::session::{RECREATED, Session};
 use crate::client::kafka::{KafkaClient, KafkaErrorKind};
-use crate::log::copies::backup::notes::KafkaSource;
+use crate::log::copies::backup::kafka_source::KafkaSource;
 use crate::log::{Catalog, LogEntry, LogName};
 
 /// The logs of a backup at the start of a pass.

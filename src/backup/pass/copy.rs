@@ -13,7 +13,7 @@ use crate::backup::outcome::{Copied, Outcome};
 use crate::backup::source::{Cut, SourceBounds};
 use crate::error::StableCode;
 use crate::log::copies::backup::LogCopy;
-use crate::log::copies::backup::notes::{AsOf, HiddenLogs};
+use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
 use crate::log::{
     Catalog, Cursor, Frames, GapList, LogEntry, LogError, LogId, LogName, ONLY_GAPS, Offset,
 };

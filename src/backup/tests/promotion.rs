@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::memory_disk::{End, MemoryDisk};
 use super::random::Random;
 use super::{BACKUP, is_marked, pass};
-use crate::log::copies::backup::notes::PromotionStage;
+use crate::log::copies::backup::promotion_plan::PromotionStage;
 use crate::log::copies::backup::testing::{TestSource, describe};
 use crate::log::copies::gap_rule::Gaps;
 use crate::log::{

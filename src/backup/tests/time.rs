@@ -8,7 +8,7 @@ use super::caller::{Directory, Silent};
 use super::{BACKUP, MemoryDisk, pass, with_options};
 use crate::backup::{BackupPass, Options, Outcome, Session, Stop};
 use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::notes::AsOf;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::testing::TestSource;
 use crate::log::{CatalogReader, LogChoice, LogEntry, LogName, Offset};
 use crate::text::time::now_us;

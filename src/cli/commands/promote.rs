@@ -18,7 +18,7 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::system::{log_dir, unfinished_copy};
 use crate::cluster::{StoppedServer, parse_name};
 use crate::error::StableCode;
-use crate::log::copies::backup::notes::{PromotionPlan, PromotionStage};
+use crate::log::copies::backup::promotion_plan::{PromotionPlan, PromotionStage};
 use crate::log::copies::promotion::{LogLoss, PromotionSurvey};
 use crate::log::fs::DirLock;
 use crate::log::{CatalogReader, Consent, LogError, LogName, LogReader};

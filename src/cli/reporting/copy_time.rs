@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::context::Context;
 use super::output::quoted;
-use crate::log::copies::backup::notes::{AsOf, HiddenLogs};
+use crate::log::copies::backup::as_of::{AsOf, HiddenLogs};
 use crate::log::{CatalogReader, LogError};
 use crate::text::time::{display_time, now_us};
 use crate::text::words::{counted, named_up_to};

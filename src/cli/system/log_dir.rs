@@ -8,7 +8,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::{counted, quoted};
 use crate::error::StableCode;
-use crate::log::copies::backup::notes::PromotionStage;
+use crate::log::copies::backup::promotion_plan::PromotionStage;
 use crate::log::node::wal::MemberLog;
 use crate::log::{self, CatalogReader, LogError, LogReader};
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::cli::reporting::output::quoted;
-use crate::log::copies::backup::notes::PromotionStage;
+use crate::log::copies::backup::promotion_plan::PromotionStage;
 use crate::log::{CatalogReader, LogName, LogReader};
 use crate::text::remedy;
 

@@ -1,4 +1,4 @@
-//! What a target keeps for its clients: cursors, consumer groups and transactions.
+//! The methods of `Target` for what it keeps for its clients: cursors, consumer groups and transactions.
 
 use super::Target;
 use super::directory::Directory;

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::{file_limit, log_dir, rescue, unfinished_copy};
 use crate::locks::Mutex;
-use crate::log::copies::backup::notes::AsOf;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::{
     Catalog, CatalogReader, LogConfig, LogEntry, LogError, LogId, LogName, LogReader, LogSet,
     Offset,

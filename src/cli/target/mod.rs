@@ -16,9 +16,9 @@ use std::path::Path;
 
 pub(crate) use self::directory::Directory;
 pub(super) use self::logs::entry_of;
+pub(super) use self::records::scan::{OpenScan, Scanned, Take};
+pub(super) use self::records::truncation::{Removal, RemovedSegments, TruncatePoint, Truncation};
 pub(super) use self::records::{LogOffsets, Resolved};
-pub(super) use self::records::{OpenScan, Scanned, Take};
-pub(super) use self::records::{Removal, RemovedSegments, TruncatePoint, Truncation};
 pub(super) use self::sink::{Gap, ScanRequest, Sink};
 use super::reporting::place::Place;
 #[cfg(feature = "program")]

@@ -1,44 +1,40 @@
-//! The records of a target's logs: their offsets and frames, scans, truncation, and the reads of a backup.
+//! The methods of `Target` for the records of its logs: they find offsets, read frames, start a `scan`, and carry out a
+//! `truncation`. `backup_source` offers those records to a backup.
 
+mod backup_source;
+pub(super) mod scan;
 #[cfg(feature = "program")]
 mod server;
+pub(super) mod truncation;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
+use self::scan::{Collector, OpenScan, Scanned, Take, updated};
 #[cfg(feature = "program")]
 use self::server::ServerScan;
+use self::truncation::{Removal, TruncatePoint, Truncation};
 use super::Target;
 use super::directory::Directory;
 use super::logs::entry_of;
-use super::sink::{Gap, ScanRequest, Sink};
-use crate::backup::{BackupError, Cut, Source, SourceBounds};
+use super::sink::ScanRequest;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::held_back::note_stop;
-use crate::cli::reporting::recovery_notes;
 #[cfg(feature = "program")]
 use crate::cli::system::blocking_client::resolve_on_server;
-use crate::cli::system::log_dir;
 #[cfg(feature = "program")]
 use crate::client::LogStatus;
 use crate::error::StableCode;
-use crate::log::copies::backup::log_copy::SourceOutcomes;
-use crate::log::copies::backup::notes::AsOf;
 use crate::log::{
-    Ballast, CatalogReader, Eviction, FileLoss, FrameForm, Frames, Log, LogConfig, LogEntry,
-    LogError, LogId, LogName, LogReader, LogSummary, Offset, Purpose, ReadStop, RecordRef,
-    RemovalFacts, RemovalKind, RemovalPlan, Scan, SegmentInfo, SegmentSize, VisitEnd, Visitor,
-    counted_for_hold,
+    CatalogReader, FrameForm, Frames, LogEntry, LogError, LogId, LogName, LogSummary, Offset,
+    Purpose, ReadStop,
 };
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadRange, SpanEnd, resolve_in_directory};
 use crate::text::remedy::warn_of_lost_start;
 use crate::text::time::now_us;
-use crate::text::time_point::TimePoint;
 
 /// How long a writer may take to recover the last records after a crash. Readers don't see them meanwhile.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -201,38 +197,6 @@ impl Target {
     }
 }
 
-/// How long to wait for a record in a directory before checking whether to go on.
-const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-
-/// How far a scan has come.
-pub(crate) struct Scanned {
-    /// The offset at which to continue.
-    pub(crate) next: Offset,
-    /// May reach beyond `next`.
-    pub(crate) gaps: Vec<Gap>,
-    /// Why the range can't be read beyond `next`. The directory of a node or of a backup may have transactions that its
-    /// catalog doesn't know, and only a scan finds them.
-    pub(crate) stop: Option<ReadStop>,
-}
-
-/// Gets a record. Returns `false` to end the scan before it.
-pub(crate) type Take<'a> = &'a mut dyn FnMut(&RecordRef<'_>) -> bool;
-
-/// A scan that keeps its files or its stream open, and notices if another log takes the place of its own.
-#[allow(clippy::large_enum_variant, reason = "a command has one at a time")]
-pub(crate) enum OpenScan {
-    Files(Arc<LogReader>, Scan),
-    #[cfg(feature = "program")]
-    Server(ServerScan),
-}
-
-/// The sink of [`Target::scan`].
-struct Collector<'a> {
-    take: Take<'a>,
-    gaps: Vec<Gap>,
-    is_full: bool,
-}
-
 /// Reads the records and the gaps of a target's log: in one call, or with a scan that stays open and can wait for more.
 impl Target {
     /// Offers `take` the matching records of a range. A failure behind some records is left to the next call.
@@ -278,152 +242,6 @@ impl Target {
             }
         }
     }
-}
-
-impl OpenScan {
-    /// Reads on up to the end of the request, until the sink stops it, or until no more records are visible. Each call
-    /// has to have the filter with which the scan was opened.
-    pub(crate) fn read(
-        &mut self,
-        request: &ScanRequest<'_>,
-        sink: &mut impl Sink,
-    ) -> Result<(), Failure> {
-        match self {
-            OpenScan::Files(reader, scan) => {
-                read_files(scan, request, sink).map_err(|error| updated(error, reader))
-            }
-            #[cfg(feature = "program")]
-            OpenScan::Server(scan) => scan.read(request.offsets.end, sink),
-        }
-    }
-
-    /// The offset before which each record was taken, filtered out, or reported as missing.
-    pub(crate) fn position(&self) -> Offset {
-        match self {
-            OpenScan::Files(_, scan) => scan.position(),
-            #[cfg(feature = "program")]
-            OpenScan::Server(scan) => scan.position,
-        }
-    }
-
-    /// Where and why reading a directory stops before the end of its log. A server's stream doesn't tell.
-    pub(crate) fn stop(&self) -> Option<ReadStop> {
-        match self {
-            OpenScan::Files(reader, _) => reader.stop(),
-            #[cfg(feature = "program")]
-            OpenScan::Server(_) => None,
-        }
-    }
-
-    /// Waits for the offset `next` while `goes_on` allows that, and returns the offset up to which the scan can read
-    /// then. Notes it if a transaction is the reason for the wait.
-    pub(crate) fn wait(
-        &mut self,
-        next: Offset,
-        context: &Context,
-        goes_on: &dyn Fn() -> bool,
-    ) -> Result<Option<Offset>, Failure> {
-        match self {
-            OpenScan::Files(reader, scan) => loop {
-                if reader.wait_for(next, CHECK_INTERVAL)? {
-                    return Ok(Some(reader.stable_offset()));
-                }
-                // Only the scan notices that a shorter log has taken the place of its own.
-                if reader.stable_offset() < next {
-                    scan.next_record().transpose()?;
-                }
-                note_stop(context, &context.log, reader.stop());
-                if !goes_on() {
-                    return Ok(None);
-                }
-            },
-            #[cfg(feature = "program")]
-            OpenScan::Server(scan) => scan.wait(next, context, goes_on),
-        }
-    }
-}
-
-fn read_files(
-    scan: &mut Scan,
-    request: &ScanRequest<'_>,
-    sink: &mut impl Sink,
-) -> Result<(), LogError> {
-    loop {
-        let visited = scan.visit(request.offsets.end, request.filter, sink);
-        for offsets in scan.take_lost() {
-            sink.skip(Gap { offsets, damage: None });
-        }
-        match visited {
-            Err(LogError::Corrupt(corruption)) if request.skips_corrupt => {
-                let offsets = scan.skip_corrupt()?;
-                if offsets.is_empty() {
-                    return Err(LogError::Corrupt(corruption));
-                }
-                sink.skip(Gap { offsets, damage: Some(corruption.to_string()) });
-            }
-            Err(error) => return Err(error),
-            Ok(VisitEnd::Reached | VisitEnd::Stopped | VisitEnd::Paused) => return Ok(()),
-        }
-    }
-}
-
-/// The failure of a scan. If retention has overtaken it, that names the offsets that the log has now, since the reader
-/// knows only those that it has found at its start.
-fn updated(error: LogError, reader: &LogReader) -> Failure {
-    match error {
-        LogError::OutOfRange { offset, lowest, .. }
-            if offset < lowest && reader.refresh().is_ok() =>
-        {
-            let lowest = lowest.max(reader.first_readable());
-            LogError::OutOfRange { offset, lowest, next: reader.append_offset() }.into()
-        }
-        error => error.into(),
-    }
-}
-
-impl Visitor for Collector<'_> {
-    fn take(&mut self, record: &RecordRef<'_>) -> bool {
-        self.is_full = !(self.take)(record);
-        !self.is_full
-    }
-}
-
-impl Sink for Collector<'_> {
-    fn skip(&mut self, gap: Gap) {
-        self.gaps.push(gap);
-    }
-}
-
-/// The value of `--before`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TruncatePoint {
-    Offset(u64),
-    End,
-    Time(TimePoint),
-}
-
-/// A request to remove the segments whose records are all before an offset.
-#[derive(Clone, Copy)]
-pub(crate) struct Truncation {
-    pub(crate) before: Offset,
-    /// How much holding cursors may keep in a directory. A server has its own limit.
-    pub(crate) hold_bytes: u64,
-    pub(crate) is_dry_run: bool,
-}
-
-/// The records that were removed, or would be.
-pub(crate) struct Removal {
-    pub(crate) records: u64,
-    pub(crate) lowest: Offset,
-    /// `None` for a server, which doesn't tell where its segments begin. Its dry run therefore gives upper limits.
-    pub(crate) segments: Option<RemovedSegments>,
-    /// Whether the log is compacted. `records` then counts offsets, of which some have no record any more.
-    pub(crate) is_compacted: bool,
-}
-
-pub(crate) struct RemovedSegments {
-    pub(crate) count: u64,
-    pub(crate) bytes: u64,
 }
 
 /// Removes the oldest segments of a target's log.
@@ -546,145 +364,7 @@ impl Target {
     }
 }
 
-impl Truncation {
-    /// Rejects an offset past the end of the log. It is probably a typing error, and would remove more than was meant.
-    fn check(&self, &Range { start: lowest, end: next }: &Range<Offset>) -> Result<(), LogError> {
-        if self.before > next {
-            return Err(LogError::OutOfRange { offset: self.before, lowest, next });
-        }
-        Ok(())
-    }
-
-    /// Plans the truncation of a log in a directory, and says what holds its records.
-    fn plan<'a>(
-        &self,
-        entry: &'a LogEntry,
-        segments: &[SegmentInfo],
-        append_offset: Offset,
-        sizes: impl FnOnce() -> Result<Vec<SegmentSize>, LogError>,
-        context: &Context,
-    ) -> Result<RemovalPlan<'a>, LogError> {
-        let facts = RemovalFacts {
-            entry,
-            segments: &counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?,
-            first_local: segments.first().map_or(Offset(0), |first| first.base_offset),
-            stable_offset: entry.numbers.stable_limit().unwrap_or(append_offset),
-            append_offset,
-            hold_bytes: self.hold_bytes,
-        };
-        let plan = facts.plan(RemovalKind::Truncation, self.before)?;
-
-        match (plan.overtaken_hold, plan.held_from) {
-            (Some(hold), _) => tracing::warn!(
-                "a cursor holds {} from offset {hold} on, but is more than --hold-bytes behind: this truncation \
-                 includes records that it hasn't read",
-                entry.name
-            ),
-            (None, Some(hold)) => context.note(&format!(
-                "a cursor holds the records from offset {hold} on; `proglog cursors list` shows it"
-            )),
-            (None, _) => {}
-        }
-        let stable = facts.stable_offset;
-        if stable < self.before {
-            context.note(&format!(
-                "an open transaction holds the records from offset {stable} on; `proglog transactions list` shows it"
-            ));
-        }
-        Ok(plan)
-    }
-
-    fn execute(
-        &self,
-        dir: &Directory,
-        LogEntry { name, id, .. }: &LogEntry,
-        context: &Context,
-    ) -> Result<Removal, Failure> {
-        let opened = if name.is_default() {
-            Log::open(&dir.root, LogConfig::default())
-        } else {
-            dir.locked().and_then(|logs| logs.get_unsettled(name))
-        };
-        let log = opened.map_err(|error| self.explain(error))?;
-        if !name.is_default() {
-            // The log may have been replaced before the lock was taken.
-            dir.locked()?.list()?.find(name, Some(*id)).map_err(LogError::from)?;
-        }
-        recovery_notes::print(context, log.recovery());
-
-        let segments = log.segments();
-        let trimmed = dir.entry(name).and_then(|entry| {
-            let plan = self.plan(
-                &entry,
-                &segments,
-                log.append_offset(),
-                || Ok(log.segment_sizes()),
-                context,
-            )?;
-            if let Some(change) = plan.eviction_change() {
-                let file = &dir.catalog()?.file;
-                Ballast::of_catalog(file).retry_keeping(0, || file.change(change.clone()))?;
-            }
-            let removal = Removal::of(&entry, &segments, plan.eviction, log.trim(plan.before)?);
-            if let Some(change) = plan.final_change(removal.lowest) {
-                dir.catalog()?.file.change(change)?;
-            }
-            Ok(removal)
-        });
-
-        let closed = log.close();
-        let removal = trimmed?;
-        closed?;
-        Ok(removal)
-    }
-
-    /// Adds a hint if a server has the log open, because then only that server can remove segments.
-    fn explain(&self, error: LogError) -> Failure {
-        let LogError::InUse { dir } = &error else { return error.into() };
-        let dir = dir.display();
-        let message =
-            format!("{dir} is in use by another writer, and only that can remove segments");
-        let hint = format!(
-            "if that is a server, ask it: `proglog truncate --before {} --server HOST:PORT`; if it is another \
-             command, wait until it ends. A service's `append` removes old records by itself if it has --rotate",
-            self.before
-        );
-        Failure { message, ..Failure::from(&error) }.hint(hint)
-    }
-}
-
-impl Removal {
-    /// Counts what is gone once the disk begins at `first_local`, and the log's entry has this `eviction`.
-    fn of(
-        entry: &LogEntry,
-        segments: &[SegmentInfo],
-        eviction: Option<Eviction>,
-        first_local: Offset,
-    ) -> Removal {
-        let gone = || segments.iter().take_while(|segment| segment.base_offset < first_local);
-        let bytes = gone().map(|segment| segment.store_bytes + segment.index_bytes).sum();
-
-        let eviction = eviction.unwrap_or(entry.eviction);
-        let old_first_local = segments.first().map_or(Offset(0), |first| first.base_offset);
-        let old_start = entry.eviction.first_retained(old_first_local);
-        let lowest = eviction.first_retained(first_local).max(entry.deleted_to);
-        Removal {
-            // Records that were deleted earlier don't count again.
-            records: SegmentInfo::gaps_in(segments)
-                .n_records(old_start.max(entry.deleted_to)..lowest),
-            lowest,
-            segments: Some(RemovedSegments { count: gone().count() as u64, bytes }),
-            is_compacted: false,
-        }
-    }
-
-    /// The noun for what `records` counts.
-    pub(crate) const fn unit(&self) -> &'static str {
-        if self.is_compacted { "offset" } else { "record" }
-    }
-}
-
-/// A target as the source of a backup.
+/// What a target needs as the source of a backup or a restore.
 impl Target {
     /// A directory as `reader` shows it. As a source, it begins the `undeleted` logs at the given offsets.
     pub(crate) fn to_restore(
@@ -717,181 +397,4 @@ impl Target {
             Target::Server(_) => None,
         }
     }
-}
-
-impl Source for Target {
-    fn check_complete(&self) -> Result<(), BackupError> {
-        Ok(self.root().map_or(Ok(()), log_dir::check_complete)?)
-    }
-
-    fn as_of(&self, now_us: u64) -> AsOf {
-        match self {
-            Target::Directory(dir) => dir.as_of(now_us),
-            // A node confirms its catalog and its offsets with a quorum.
-            #[cfg(feature = "program")]
-            Target::Server(_) => AsOf::at(now_us),
-        }
-    }
-
-    fn list(&self, only: Option<&LogName>) -> Result<Vec<LogEntry>, BackupError> {
-        let mut logs = match only {
-            Some(only) => self.logs_covered_by(only)?,
-            None => self.logs(None)?,
-        };
-        for log in logs.iter_mut().filter(|log| self.undeleted_start(log).is_some()) {
-            log.deleted_to = Offset(0);
-        }
-        Ok(logs)
-    }
-
-    #[cfg(feature = "program")]
-    fn list_from_memory(&self) -> Option<Vec<LogEntry>> {
-        let Target::Server(server) = self else { return None };
-        let logs = server.call(server.client.list_logs_from_memory()).ok()?;
-        Some(logs.iter().map(super::logs::entry_of).collect())
-    }
-
-    fn id_of(&self, name: &LogName) -> Result<LogId, BackupError> {
-        Ok(self.logs(Some(name))?.remove(0).id)
-    }
-
-    fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, BackupError> {
-        match self {
-            Target::Directory(dir) => {
-                dir.catalog().and_then(|catalog| catalog.deleted_among(ids)).map_err(of_directory)
-            }
-            #[cfg(feature = "program")]
-            Target::Server(server) => Ok(server.call(server.client.deleted_among(ids))?),
-        }
-    }
-
-    fn cut(&self, only: Option<&LogName>) -> Result<Cut, BackupError> {
-        match self {
-            Target::Directory(dir) => dir
-                .catalog()
-                .and_then(|catalog| Cut::of_directory(catalog, only, |log| dir.refreshed(log)))
-                .map(|cut| cut.undeleting(dir.undeleted.keys()))
-                .map_err(of_directory),
-            #[cfg(feature = "program")]
-            Target::Server(server) => {
-                let catalog = server.call(server.client.catalog(only))?;
-                let mut cut = Cut::new(
-                    catalog.logs,
-                    catalog.ids,
-                    catalog.baselines,
-                    catalog.has_stored_access,
-                );
-                cut.has_columns = catalog.has_columns;
-                cut.allows_columns = catalog.allows_columns;
-                Ok(cut.hiding_logs(catalog.hides_logs))
-            }
-        }
-    }
-
-    fn bounds_to_copy(&self, log: &LogEntry, seen: Offset) -> Result<SourceBounds, BackupError> {
-        let bounds = self.bounds(log, seen)?;
-        self.check_has_segments(log)?;
-        // The files of a node may still have truncated records, which the catalog's `trimmed_to` leaves out.
-        // The catalog is read last, since a server changes it before it evicts.
-        // The default log can be read without a catalog, and then has no evicted records.
-        let (trimmed_to, entry) = match self {
-            Target::Directory(dir) => {
-                let trimmed_to = dir.catalog().and_then(|catalog| catalog.trimmed_to(log));
-                (trimmed_to.map_err(of_directory)?, dir.entry(&log.name).unwrap_or_default())
-            }
-            #[cfg(feature = "program")]
-            Target::Server(_) => Default::default(),
-        };
-        let end = bounds.append_offset;
-        // Evicted records aren't removed, so a copy must neither skip nor prune them.
-        let start = entry.eviction.first_retained(bounds.offsets.start.max(trimmed_to).min(end));
-
-        let unfinished = match self {
-            Target::Directory(dir) => dir.check_copied(log, end).err(),
-            #[cfg(feature = "program")]
-            Target::Server(_) => None,
-        };
-        let damage = unfinished.or(bounds.damage).map(BackupError::from);
-
-        let start = self.undeleted_start(log).unwrap_or(entry.without_deleted(start..end).start);
-        let deleted_to = entry.deleted_to.max(log.deleted_to);
-        let removed_to = bounds.first_lost.map_or(start, |lost| lost.max(deleted_to).min(start));
-        Ok(SourceBounds {
-            offsets: start..end,
-            removed_to,
-            record_bytes: bounds.record_bytes,
-            damage,
-        })
-    }
-
-    fn check_outcomes(&self, log: &LogEntry) -> Result<(), BackupError> {
-        match self {
-            Target::Directory(dir) => {
-                let damage = dir.reader(log).map_err(of_directory)?.outcomes_damage();
-                damage.map(of_directory).map_or(Ok(()), Err)
-            }
-            // A server checks that by itself.
-            #[cfg(feature = "program")]
-            Target::Server(_) => Ok(()),
-        }
-    }
-
-    fn outcomes(&self, log: &LogEntry, end: Offset) -> Result<SourceOutcomes, BackupError> {
-        match self {
-            Target::Directory(dir) => dir
-                .catalog()
-                .and_then(|catalog| SourceOutcomes::read(catalog, log, end))
-                .map_err(of_directory),
-            #[cfg(feature = "program")]
-            Target::Server(server) => Ok(server.call(server.of(log).outcomes(log, end))?),
-        }
-    }
-
-    fn frames_as(
-        &self,
-        log: &LogEntry,
-        range: Range<Offset>,
-        form: FrameForm,
-    ) -> Result<Frames, BackupError> {
-        // A directory doesn't say whether its server has a size limit, but its packs show what that server keeps.
-        let follows_packs = form == FrameForm::WholeBatches && self.root().is_some();
-        let form = if follows_packs { FrameForm::BatchesOfPacks } else { form };
-        let mut frames = Target::frames_as(self, log, range, form)?;
-        if self.undeleted_start(log).is_some() {
-            // The restore has checked that the deleted records need none of the purged markers, or accepts that.
-            frames.purged_to = Offset(0);
-        }
-        Ok(frames)
-    }
-
-    fn missing_files(&self, log: &LogEntry) -> Result<FileLoss, BackupError> {
-        match self {
-            Target::Directory(dir) => {
-                if dir.catalog().and_then(CatalogReader::check_standalone).is_err() {
-                    return Ok(FileLoss::default());
-                }
-                Ok(dir.reader(log).map_err(of_directory)?.missing_files())
-            }
-            #[cfg(feature = "program")]
-            Target::Server(server) => Ok(server.call(server.of(log).missing_files())?),
-        }
-    }
-
-    #[cfg_attr(
-        not(feature = "program"),
-        allow(unused_variables, reason = "only a server needs `end`")
-    )]
-    fn saved_producers(&self, log: &LogEntry, end: Offset) -> Result<Vec<u8>, BackupError> {
-        match self {
-            Target::Directory(dir) => {
-                dir.refreshed(log).and_then(|log| log.saved_producers()).map_err(of_directory)
-            }
-            #[cfg(feature = "program")]
-            Target::Server(server) => Ok(server.call(server.of(log).saved_producers(end))?),
-        }
-    }
-}
-
-fn of_directory(error: LogError) -> BackupError {
-    Failure::from(error).into()
 }

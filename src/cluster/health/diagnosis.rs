@@ -9,7 +9,8 @@ use bytesize::ByteSize;
 use jiff::SignedDuration;
 
 use super::voters::{Voters, count_voters, is_available, other_cluster};
-use crate::cluster::member::local_member::{self, Member};
+use crate::cluster::member::clock_skew;
+use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::peers::peer_table::{MAX_SILENCE, PeerState};
 use crate::cluster::raft::RaftStatus;
@@ -276,7 +277,7 @@ fn slow_round_trip(round_trip: Duration, heartbeat: Duration) -> Option<String> 
 
 fn wrong_clock(clock_ms: i64, seen_by: &str) -> Option<String> {
     let difference = Duration::from_millis(clock_ms.unsigned_abs());
-    (difference > local_member::MAX_DIFFERENCE).then(|| {
+    (difference > clock_skew::MAX_DIFFERENCE).then(|| {
         format!(
             "its clock and that of {seen_by} differ by {} s: correct them",
             difference.as_secs()

@@ -1,9 +1,8 @@
-//! This node once it belongs to a cluster, and its operations as the leader: truncation, and the changes that an
-//! operator requests.
+//! `Member`: this node once it belongs to a cluster, with what it knows about its peers, and its operations as the
+//! leader: truncation, and the changes that an operator requests.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::time::timeout;
 use tonic::Status;
@@ -14,22 +13,20 @@ use super::receiving::Receiving;
 use super::request::LeaderRequest;
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::ChannelKind;
-use crate::cluster::peers::fencing::FenceReason;
 use crate::cluster::peers::peer::Peer;
-use crate::cluster::peers::peer_table::{DIVERGED, GOSSIP_MAX_AGE};
+use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::raft::{
     COMMIT_TIMEOUT, ChangeError, ChangeLock, Changed, Consensus, Links, RaftStatus,
 };
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::locks::Mutex;
-use crate::log::node::replica::Fingerprint;
-use crate::log::node::wal::{EntryId, Lag};
-use crate::log::{LogError, Offset, RemovalKind};
+use crate::log::node::wal::Lag;
+use crate::log::{Offset, RemovalKind};
 use crate::service::{ClusterChange, LogRef, ServiceError};
 use crate::wire::channel::Channel;
 use crate::wire::peers::change_request::Change;
 use crate::wire::peers::peers_client::PeersClient;
-use crate::wire::peers::{self, LeaderCause, NodeInfo};
+use crate::wire::peers::{self, LeaderCause};
 use crate::wire::v1::RestoreDisk;
 
 impl From<ClusterChange> for Change {
@@ -257,137 +254,6 @@ impl Member {
     }
 }
 
-/// The largest tolerated clock skew.
-pub(crate) const MAX_DIFFERENCE: Duration = Duration::from_secs(10);
-
-/// How long the others get to elect a leader. After that, this node may be the only one whose log is up to date.
-const ELECTION_WAIT: Duration = Duration::from_secs(10);
-
-/// Keeps this node out of elections while its clock is wrong.
-#[derive(Debug, Default)]
-pub(crate) struct ClockCheck {
-    was_wrong: bool,
-}
-
-impl ClockCheck {
-    /// Returns whether the clock is wrong.
-    pub(crate) fn check(&mut self, member: &Member, leaderless_for: Duration) -> bool {
-        let is_wrong = member.has_wrong_clock(member.id());
-        if is_wrong && !self.was_wrong {
-            tracing::warn!("the clock differs from those of the other nodes: this one won't lead");
-        }
-        self.was_wrong = is_wrong;
-        member.consensus.allow_candidacy(!is_wrong || leaderless_for > ELECTION_WAIT);
-        is_wrong
-    }
-}
-
-/// Detects clock skew. The leader timestamps all records, and timestamps never decrease, so a leader whose clock is an
-/// hour ahead would distort them for that hour. A node with a skewed clock therefore leads only if no other one can.
-impl Member {
-    /// Whether a node's clock is far from the median of the recently gossiped ones.
-    pub(crate) fn has_wrong_clock(&self, id: u64) -> bool {
-        let members = self.consensus.status().members.into_iter();
-        let clocks = members.filter_map(|other| match other.id == self.id() {
-            true => Some((other.id, now_us())),
-            false => Some((other.id, self.links.peer_table.time_us(other.id)?)),
-        });
-        is_wrong(id, &clocks.collect::<Vec<_>>())
-    }
-}
-
-/// Whether the clock of `id` is far from the median. Of two middle values, being near either is enough.
-fn is_wrong(id: u64, clocks: &[(u64, u64)]) -> bool {
-    let Some((_, clock)) = clocks.iter().find(|(other, _)| *other == id) else { return false };
-    let mut all: Vec<u64> = clocks.iter().map(|(_, clock)| *clock).collect();
-    all.sort_unstable();
-    let is_far = |middle: u64| Duration::from_micros(middle.abs_diff(*clock)) > MAX_DIFFERENCE;
-    is_far(all[(all.len() - 1) / 2]) && is_far(all[all.len() / 2])
-}
-
-pub(crate) fn to_message(fingerprint: Fingerprint) -> peers::Fingerprint {
-    let Fingerprint { applied, last_round, n_appended } = fingerprint;
-    let applied = applied.map(|EntryId { index, term }| peers::EntryId { index, term });
-    peers::Fingerprint { applied, last_round, n_appended }
-}
-
-fn from_message(message: peers::Fingerprint) -> Fingerprint {
-    let peers::Fingerprint { applied, last_round, n_appended } = message;
-    Fingerprint { applied: applied.map(entry_id), last_round, n_appended }
-}
-
-const fn entry_id(peers::EntryId { index, term }: peers::EntryId) -> EntryId {
-    EntryId { index, term }
-}
-
-/// The entries that a leader's request names as committed.
-pub(crate) fn committed_in(request: &peers::AppendEntriesRequest) -> impl Iterator<Item = EntryId> {
-    let named = request.entries.iter().map(|entry| entry.id);
-    let named = named.chain([request.previous, request.committed]).flatten();
-    named.filter(|id| request.committed.is_some_and(|last| id.index <= last.index)).map(entry_id)
-}
-
-/// Detects divergence: two nodes have executed different commands, because a node with an old WAL has helped to elect a
-/// leader that lacked committed entries.
-///
-/// Two nodes that differ block each other. A node that differs from a quorum fences itself, and keeps its files.
-impl Member {
-    /// Rejects a leader whose committed entries contradict those applied here. openraft takes any committed index for
-    /// a match, and would acknowledge entries that this node doesn't have.
-    pub(crate) fn check_committed(
-        &self,
-        leader: u64,
-        mut committed: impl Iterator<Item = EntryId>,
-    ) -> Result<(), Status> {
-        let Some(applied) = self.consensus.replica().applied() else { return Ok(()) };
-        if committed.any(|id| id.contradicts(applied)) {
-            self.links.peer_table.note_diverged(leader, &self.name_of(leader));
-            return Err(Status::failed_precondition(DIVERGED));
-        }
-        Ok(())
-    }
-
-    /// Compares this node with the last gossip of its peers, and fences it if a quorum differs. May read the WAL.
-    pub(crate) fn compare_with_peers(&self) {
-        let peer_table = &self.links.peer_table;
-        let members = self.consensus.status().members;
-        for info in peer_table.recent_gossip(GOSSIP_MAX_AGE) {
-            let is_member = members.iter().any(|member| member.id == info.id);
-            if is_member && info.cluster == self.links.cluster && self.differs_from(&info) {
-                peer_table.note_diverged(info.id, &info.name);
-            }
-        }
-        let voters = Vec::from_iter(members.iter().filter(|member| member.is_voter));
-        let differing = voters.iter().filter(|voter| peer_table.has_diverged(voter.id));
-        if differing.count() > voters.len() / 2 {
-            self.fence_as_diverged();
-        }
-    }
-
-    /// Only the node that is ahead can compare, so it reports the result to the other one.
-    fn differs_from(&self, info: &NodeInfo) -> bool {
-        let replica = self.consensus.replica();
-        info.reports.iter().any(|report| report.id == self.id() && report.has_diverged)
-            || info.fingerprint.is_some_and(|other| replica.has_diverged_from(from_message(other)))
-    }
-
-    pub(super) fn fence_as_diverged(&self) {
-        self.links.peer_table.fence_as_diverged(self.id(), &self.name_of(self.id()));
-    }
-
-    /// Fails once this node has diverged from the quorum: the cluster has other records at the same offsets.
-    pub(crate) fn check_not_diverged(&self) -> Result<(), LogError> {
-        if self.links.peer_table.is_fenced_as_diverged(self.id()) {
-            return Err(LogError::TakesNoPart { cause: FenceReason::Diverged.reason().to_owned() });
-        }
-        Ok(())
-    }
-
-    fn name_of(&self, id: u64) -> String {
-        self.consensus.peer(id).unwrap_or_default().name
-    }
-}
-
 // The replication lag of each peer, as it was last measured.
 
 /// The last results, by node ID.
@@ -428,31 +294,6 @@ pub(crate) mod tests {
             receiving: Arc::default(),
             disk,
             lags: Arc::default(),
-        }
-    }
-
-    /// The indexes of the wrong clocks.
-    fn wrong(seconds: &[u64]) -> Vec<u64> {
-        let clocks: Vec<(u64, u64)> =
-            (0..).zip(seconds.iter().map(|second| second * 1_000_000)).collect();
-        (0..seconds.len() as u64).filter(|id| is_wrong(*id, &clocks)).collect()
-    }
-
-    #[test]
-    fn who_is_far_from_most_others_has_a_wrong_clock() {
-        let cases: [(&[u64], &[u64]); 7] = [
-            (&[100, 101, 3700], &[2]),
-            (&[100, 3700, 3701], &[0]),
-            (&[100, 105, 109], &[]),
-            // Nobody can tell who is right.
-            (&[100, 3700], &[]),
-            (&[100, 100, 3700, 3700], &[]),
-            (&[100], &[]),
-            // There is always a node that may lead.
-            (&[100, 200, 300], &[0, 2]),
-        ];
-        for (seconds, expected) in cases {
-            assert_eq!(wrong(seconds), expected, "{seconds:?}");
         }
     }
 }

@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep, timeout};
 
+use super::clock_skew::is_wrong;
 use super::local_member::Member;
 use crate::cluster::raft::{ChangeError, ChangeLock, Changed};
+use crate::cluster::runtime::machine::now_us;
 use crate::wire::peers::{self, LeaderCause};
 
 /// How long the new voters may take to respond and to catch up.
@@ -221,5 +223,15 @@ impl Member {
         let is_available =
             gossip.is_none_or(|(info, _)| info.unavailable_reason.is_empty() && !info.is_stopping);
         is_available && self.disk_rejection(id).is_none() && !self.has_wrong_clock(id)
+    }
+
+    /// Whether a node's clock is far from the median of the recently gossiped ones.
+    pub(crate) fn has_wrong_clock(&self, id: u64) -> bool {
+        let members = self.consensus.status().members.into_iter();
+        let clocks = members.filter_map(|other| match other.id == self.id() {
+            true => Some((other.id, now_us())),
+            false => Some((other.id, self.links.peer_table.time_us(other.id)?)),
+        });
+        is_wrong(id, &clocks.collect::<Vec<_>>())
     }
 }

@@ -12,7 +12,8 @@ use tonic::Status;
 
 use super::config::{NodeConfig, NodeLimits};
 use super::disk::Disk;
-use super::local_member::{self, Member};
+use super::divergence;
+use super::local_member::Member;
 use super::sequencer::Sequencer;
 use crate::cluster::peers::channels::{ChannelKind, Channels};
 use crate::cluster::peers::inbound::Inbound;
@@ -267,7 +268,7 @@ impl NodeState {
             next_offset: visible.next_offset.0,
             next_index: Some(visible.next_index),
             n_appended: Some(member.consensus.replica().n_appended()),
-            fingerprint: member.consensus.replica().fingerprint().map(local_member::to_message),
+            fingerprint: member.consensus.replica().fingerprint().map(divergence::to_message),
             unavailable_reason,
             disk_percent,
             disk_low_percent,

@@ -11,12 +11,15 @@
 //! - A log's bounds claim no record that was pruned or isn't durable. `log_copy` explains them.
 //! - The catalog has the mark for compressed batches before any log has such a batch, and likewise for columns.
 
+pub(crate) mod as_of;
 pub(crate) mod cut;
 pub(crate) mod kafka_copy;
 pub(crate) mod kafka_record;
+pub(crate) mod kafka_source;
 pub(crate) mod kept_ids;
 pub(crate) mod log_copy;
 pub(crate) mod notes;
+pub(crate) mod promotion_plan;
 mod shared_mark;
 #[cfg(test)]
 pub(crate) mod testing;

@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use super::backup::kept_ids::KeptIds;
-use super::backup::notes::{PlannedLog, PromotionPlan, has_promoted_file, promoted_path};
+use super::backup::promotion_plan::{PlannedLog, PromotionPlan, has_promoted_file, promoted_path};
 use super::gap_rule::Gaps;
 use super::restore::chunk::MAX_END;
 use crate::log::catalog::{Catalog, Cursor, LogEntry};

@@ -1,4 +1,7 @@
-//! `CatalogReader`: what a consumer needs of a directory, also beside a writer: its logs, and their cursors.
+//! `CatalogReader`: access to the logs of a directory by way of its catalog.
+//!
+//! A consumer finds and reads logs with it, and sets their cursors, also beside a writer. The program also uses it to
+//! verify and repair a log, and to settle the open transactions of a backup.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

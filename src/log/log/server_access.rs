@@ -1,5 +1,5 @@
-//! The log's methods that only a server and `append --rotate` need: for transactions, for consensus, and for a node
-//! that applies entries.
+//! The methods of `Log` that only a server and `append --rotate` need: for size limits and disk space, for transactions
+//! and the scrub of their outcomes, for consensus, and for a node that applies entries.
 
 use std::mem;
 use std::ops::Range;

@@ -10,7 +10,7 @@
 //! - `cut_back`: checkpoints, purging the WAL, and cutting a log back
 //! - `lost_dirs`: whether the missing directory of a log may be created, and the log repaired
 //! - `claim`: opening a damaged log, and the segments that peers have to confirm
-//! - `maintenance`: writing a damaged segment anew, with the help of peers
+//! - `maintenance`, `log_copy`: repairs with the help of peers, the scrub, packing, and catching up from a snapshot
 //! - `config`, `open`: creating and starting a node, and operations on a stopped one
 //!
 //! Invariants
@@ -28,6 +28,7 @@ mod claim;
 mod compressed_round;
 mod config;
 mod cut_back;
+mod log_copy;
 mod lost_dirs;
 mod maintenance;
 mod open;
@@ -74,7 +75,7 @@ pub(crate) use self::applied_log::AppliedLog;
 pub(crate) use self::claim::{Claim, Confirmation};
 pub(crate) use self::compressed_round::compress_round;
 pub(crate) use self::config::{DEFAULT_WAL_BYTES, DamageObserver, ReplicaConfig};
-pub(crate) use self::maintenance::LogCopy;
+pub(crate) use self::log_copy::LogCopy;
 pub(crate) use self::open::MAX_FRAME_BYTES;
 pub(crate) use self::round::{Command, Round};
 pub(crate) use self::wal_entry::{EntryKind, Growth, WalEntry};

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use crate::cli::reporting::copy_time;
 use crate::cli::reporting::failure::{Failure, failed};
 use crate::locks::Mutex;
-use crate::log::copies::backup::notes::AsOf;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::text::time::now_us;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

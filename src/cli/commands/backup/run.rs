@@ -21,7 +21,7 @@ use crate::cli::system::stop::Stop;
 use crate::error::{ErrorClass, StableCode};
 use crate::locks::Mutex;
 use crate::log::copies::backup::BackupDir;
-use crate::log::copies::backup::notes::AsOf;
+use crate::log::copies::backup::as_of::AsOf;
 use crate::log::{LogEntry, LogName};
 
 /// The pause between two passes of `--follow`.

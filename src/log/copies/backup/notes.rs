@@ -1,122 +1,26 @@
-//! The small files in which a copy describes itself: its time, its source, what is unfinished or set aside, and the
-//! plan of its promotion.
+//! The methods of `BackupDir` and `CatalogReader` that write and read the notes of a copy.
 //!
-//! The file `logs/as-of`, which marks a copy from its start, and states the time up to which its logs lack no record.
-//!
-//! Invariants
-//! - The time was read before the source's catalog, and is stored after the copy's. So a crash leaves an older time,
-//!   never a newer one.
-//! - A damaged file means an unknown time.
+//! Notes are the small files in which a copy describes itself: its time (`as_of`), where its source's logs begin, what
+//! is unfinished or set aside, its Kafka cluster (`kafka_source`), and the plan of its promotion (`promotion_plan`).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::BackupDir;
-use crate::log::catalog::codec::repeated;
+use super::as_of::AsOf;
+use super::kafka_source::KafkaSource;
+use super::promotion_plan::{PromotionPlan, PromotionStage, has_promoted_file, promoted_path};
 use crate::log::catalog::{AS_OF_FILE, Catalog, CatalogFile, LogEntry, LogSettings, LogsFolder};
 use crate::log::directory::catalog_reader::CatalogReader;
 use crate::log::directory::reader::LogReader;
-use crate::log::format::checksum;
-use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::format::item;
+use crate::log::format::message::DecodeError;
 use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SET_ASIDE_FILE};
-use crate::log::system::fs::{self, Access, OsFileSystem};
+use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, LogId, LogName, Offset};
-
-/// How current a copy is. The default value knows nothing.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct AsOf {
-    /// The copy's time, in Unix microseconds: when the last pass began in which no log stalled.
-    pub(crate) time_us: Option<u64>,
-    /// When the last pass began. That is the time of the logs that haven't stalled.
-    pub(crate) last_pass_us: Option<u64>,
-    /// The logs that have failed in the last pass, or that the copy has and that pass has left out.
-    pub(crate) stalled: BTreeSet<LogName>,
-    /// The logs of the source that `--exclude` leaves out, and that the copy doesn't have.
-    pub(crate) excluded: BTreeSet<LogName>,
-    /// The log or topic of `--log`. The source's other logs aren't listed in `excluded`.
-    pub(crate) only: Option<LogName>,
-    /// The logs that the source no longer has, and that the copy still has.
-    pub(crate) deleted: BTreeSet<LogName>,
-    /// Whether the source has stored users or ACL rules, which no copy gets.
-    pub(crate) has_stored_access: bool,
-    pub(crate) hidden: HiddenLogs,
-}
-
-/// Whether the source's ACL has hidden logs from the last pass. The copy doesn't know their names or their number.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum HiddenLogs {
-    #[default]
-    None,
-    /// The pass was to copy only the visible logs.
-    Unwanted,
-    /// The pass was to copy them, too, so they have stalled.
-    Missing,
-}
-
-impl AsOf {
-    /// A source that has all its records at this time.
-    pub(crate) fn at(time_us: u64) -> AsOf {
-        AsOf { time_us: Some(time_us), last_pass_us: Some(time_us), ..AsOf::default() }
-    }
-
-    /// The number of stalled logs. All hidden ones count as one.
-    pub(crate) fn n_stalled(&self) -> usize {
-        self.stalled.len() + usize::from(self.hidden == HiddenLogs::Missing)
-    }
-
-    pub(crate) fn encode(&self) -> String {
-        let mut lines = Vec::new();
-        lines.extend(self.time_us.map(|time| format!("time {time}\n")));
-        lines.extend(self.last_pass_us.map(|time| format!("last-pass {time}\n")));
-        lines.extend(self.stalled.iter().map(|log| format!("stalled {log}\n")));
-        lines.extend(self.excluded.iter().map(|log| format!("excluded {log}\n")));
-        lines.extend(self.only.iter().map(|log| format!("only {log}\n")));
-        lines.extend(self.deleted.iter().map(|log| format!("deleted {log}\n")));
-        match self.hidden {
-            HiddenLogs::None => {}
-            HiddenLogs::Unwanted => lines.push("hidden unwanted\n".to_owned()),
-            HiddenLogs::Missing => lines.push("hidden missing\n".to_owned()),
-        }
-        lines.push(format!("stored-access {}\n", self.has_stored_access));
-
-        let text = lines.concat();
-        format!("{text}{}", checksum_line(&text))
-    }
-
-    /// `None` if the text is damaged. Lines that a later version has added are skipped.
-    pub(crate) fn decode(text: &str) -> Option<AsOf> {
-        let (lines, last_line) = text.split_at(text.rfind("checksum ")?);
-        if last_line != checksum_line(lines) {
-            return None;
-        }
-
-        let mut as_of = AsOf::default();
-        for line in lines.lines() {
-            let (key, value) = line.split_once(' ')?;
-            match key {
-                "time" => as_of.time_us = Some(value.parse().ok()?),
-                "last-pass" => as_of.last_pass_us = Some(value.parse().ok()?),
-                "stalled" => as_of.stalled.extend([LogName::new(value).ok()?]),
-                "excluded" => as_of.excluded.extend([LogName::new(value).ok()?]),
-                "only" => as_of.only = Some(value.parse().ok()?),
-                "deleted" => as_of.deleted.extend([LogName::new(value).ok()?]),
-                "stored-access" => as_of.has_stored_access = value.parse().ok()?,
-                "hidden" if value == "unwanted" => as_of.hidden = HiddenLogs::Unwanted,
-                "hidden" => as_of.hidden = HiddenLogs::Missing,
-                _ => {}
-            }
-        }
-        Some(as_of)
-    }
-}
-
-fn checksum_line(text: &str) -> String {
-    format!("checksum {:08x}\n", checksum::of(text.as_bytes()))
-}
 
 impl CatalogReader {
     /// What this directory states about itself as a copy. `None` if it states nothing.
@@ -572,71 +476,8 @@ const FINAL_ENDS_FILE: &str = "final-ends";
 /// The end of each log whose last run had `--final`, and has succeeded.
 type FinalEnds = BTreeMap<LogId, Offset>;
 
-/// The content of the file `kafka-source`.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct KafkaSource {
-    /// Empty if the cluster doesn't tell its id.
-    pub(crate) cluster_id: String,
-    /// The logs that are copies of the cluster's partitions.
-    pub(crate) logs: BTreeMap<LogId, PartitionProgress>,
-}
-
-/// What a backup has to know about the copy of a partition, beyond its records.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PartitionProgress {
-    /// No run has copied beyond this offset. If the log is longer, something else has appended to it.
-    pub(crate) max_end: Offset,
-    /// The copy has every delete marker that Kafka had at this time, unless it has no older value of the marker's key.
-    pub(crate) complete_us: u64,
-    /// Whether the copy has ever reached the end of its partition.
-    pub(crate) has_reached_end: bool,
-    /// From when on Kafka may purge newer markers, by the topic's settings at `complete_us`. `None` if it wasn't
-    /// compacted then. Raising `delete.retention.ms` later doesn't bring purged markers back.
-    pub(crate) expires_us: Option<u64>,
-}
-
-impl KafkaSource {
-    fn encode(&self) -> Result<Vec<u8>, LogError> {
-        item::encode(FileKind::KafkaSource, |message| {
-            message.bytes(3, self.cluster_id.as_bytes());
-            for (id, progress) in &self.logs {
-                message.message(4, |message| {
-                    message.fixed_64(1, id.0);
-                    message.number(2, progress.max_end.0);
-                    message.fixed_64(3, progress.complete_us);
-                    message.number(4, progress.has_reached_end.into());
-                    message.optional_number(5, progress.expires_us);
-                });
-            }
-        })
-    }
-
-    fn decode(bytes: &[u8]) -> Result<KafkaSource, DecodeError> {
-        let Some((message, [])) = item::split(bytes) else {
-            return Err(DecodeError::Damage("its checksum is wrong"));
-        };
-        item::decode(FileKind::KafkaSource, message, |message| {
-            let cluster_id = str::from_utf8(message.bytes(3)?.ok_or(MALFORMED)?);
-            let cluster_id = cluster_id.map_err(|_| MALFORMED)?.to_owned();
-            Ok(KafkaSource {
-                cluster_id,
-                logs: repeated(message, 4, read_log)?.into_iter().collect(),
-            })
-        })
-    }
-}
-
-fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, PartitionProgress), DecodeError> {
-    let id = LogId(message.fixed_64(1)?);
-    let max_end = Offset(message.number(2)?);
-    let complete_us = message.fixed_64(3)?;
-    let has_reached_end = message.flag(4)?;
-    let expires_us = message.optional_number(5)?;
-    Ok((id, PartitionProgress { max_end, complete_us, has_reached_end, expires_us }))
-}
-
-// The file `kafka-source`: which Kafka cluster a backup copies, and how far each copy has come.
-// The file `logs/final-ends` has their ends after `--final`. `docs/internals/format-kafka-backup.md` specifies both.
+// A backup of Kafka has the file `kafka-source`, and after `--final` also `logs/final-ends`, with the end of each log.
+// `docs/internals/format-kafka-backup.md` specifies both.
 
 impl CatalogReader {
     pub(crate) fn is_of_kafka(&self) -> bool {
@@ -752,94 +593,6 @@ impl BackupDir {
     }
 }
 
-/// All logs of a copy, sorted by name.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct PromotionPlan {
-    pub(crate) logs: Vec<PlannedLog>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct PlannedLog {
-    pub(crate) name: LogName,
-    pub(crate) id: LogId,
-    /// The log's end before the promotion.
-    pub(crate) copied_to: Offset,
-    /// The offset of its first new record.
-    pub(crate) next_offset: Offset,
-}
-
-/// How far the promotion of a directory has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum PromotionStage {
-    Begun,
-    Finished,
-}
-
-impl PlannedLog {
-    pub(crate) const fn n_skipped(&self) -> u64 {
-        self.next_offset.since(self.copied_to)
-    }
-}
-
-impl PromotionPlan {
-    pub(in crate::log) fn encode(&self) -> Result<Vec<u8>, LogError> {
-        item::encode(FileKind::Promoted, |message| {
-            for log in &self.logs {
-                message.message(3, |message| {
-                    message.bytes(1, log.name.as_str().as_bytes());
-                    message.fixed_64(2, log.id.0);
-                    message.number(3, log.copied_to.0);
-                    message.number(4, log.n_skipped());
-                });
-            }
-        })
-    }
-
-    pub(in crate::log) fn decode(bytes: &[u8]) -> Result<PromotionPlan, DecodeError> {
-        let Some((message, [])) = item::split(bytes) else {
-            return Err(DecodeError::Damage("its checksum is wrong"));
-        };
-        item::decode(FileKind::Promoted, message, |message| {
-            Ok(PromotionPlan { logs: repeated(message, 3, read_planned_log)? })
-        })
-    }
-
-    /// Replaces a file of `dir` by the plan, atomically and durably.
-    pub(in crate::log::copies) fn save(&self, dir: &LogDir, path: &Path) -> Result<(), LogError> {
-        let bytes = self.encode()?;
-        dir.replace_file(path, |file| fs::write_full(&**file, &bytes, 0)).map(drop)
-    }
-}
-
-fn read_planned_log(message: &mut MessageReader<'_>) -> Result<PlannedLog, DecodeError> {
-    let name = str::from_utf8(message.bytes(1)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)?;
-    let name = LogName::new(name).map_err(|_| MALFORMED)?;
-    let id = LogId(message.fixed_64(2)?);
-    let copied_to = message.number(3)?;
-    let next_offset = copied_to.checked_add(message.number(4)?).ok_or(MALFORMED)?;
-    Ok(PlannedLog { name, id, copied_to: Offset(copied_to), next_offset: Offset(next_offset) })
-}
-
-pub(in crate::log::copies) fn promoted_path(folder: &LogsFolder) -> PathBuf {
-    folder.dir.path.join(FileKind::Promoted.name())
-}
-
-pub(in crate::log::copies) fn has_promoted_file(folder: &LogsFolder) -> bool {
-    folder.dir.fs.is_dir(&promoted_path(folder)).is_ok()
-}
-
-impl PromotionStage {
-    /// `None` if nobody has begun to promote the directory, or if it doesn't exist.
-    pub(crate) fn of(dir: &Path) -> Option<PromotionStage> {
-        CatalogReader::open_on(Arc::new(OsFileSystem), dir).ok()?.promotion_stage()
-    }
-}
-
-// The plan of a promotion: where each log of a copy ends, and where its new records begin.
-// `docs/internals/format-catalog.md` specifies its bytes.
-//
-// The plan is the content of the file `incomplete` while it is carried out, and of `logs/promoted` from then on.
-
 impl CatalogReader {
     pub(crate) fn promotion_stage(&self) -> Option<PromotionStage> {
         let folder = &self.file.folder;
@@ -867,53 +620,6 @@ impl CatalogReader {
             Err(DecodeError::Damage(reason)) => Err(failed(io::Error::other(format!(
                 "it is damaged ({reason}). If you remove it, `promote` begins anew, and may leave a second gap"
             )))),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_file_has_these_bytes_and_any_flipped_bit_is_damage() {
-        let progress = PartitionProgress {
-            max_end: Offset(300),
-            complete_us: 5,
-            has_reached_end: true,
-            expires_us: Some(9),
-        };
-        let source =
-            KafkaSource { cluster_id: "k1".to_owned(), logs: [(LogId(7), progress)].into() };
-        let bytes = source.encode().unwrap();
-        let message = b"\x08\x01\x10\x0a\x1a\x02k1\x22\x19\x09\x07\0\0\0\0\0\0\0\x10\xac\x02\
-            \x19\x05\0\0\0\0\0\0\0\x20\x01\x28\x09";
-        assert_eq!(item::split(&bytes), Some((&message[..], &[][..])));
-        assert_eq!(KafkaSource::decode(&bytes), Ok(source));
-        for bit in 0..bytes.len() * 8 {
-            let mut damaged = bytes.clone();
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(matches!(KafkaSource::decode(&damaged), Err(DecodeError::Damage(_))), "{bit}");
-        }
-    }
-
-    #[test]
-    fn the_plan_has_these_bytes_and_any_flipped_bit_is_damage() {
-        let name = LogName::new("t~1").unwrap();
-        let log = PlannedLog { name, id: LogId(7), copied_to: Offset(5), next_offset: Offset(305) };
-        let plan = PromotionPlan { logs: vec![log] };
-        let bytes = plan.encode().unwrap();
-        let message =
-            b"\x08\x01\x10\x10\x1a\x13\x0a\x03t~1\x11\x07\0\0\0\0\0\0\0\x18\x05\x20\xac\x02";
-        assert_eq!(item::split(&bytes), Some((&message[..], &[][..])));
-        assert_eq!(PromotionPlan::decode(&bytes), Ok(plan));
-        for bit in 0..bytes.len() * 8 {
-            let mut damaged = bytes.clone();
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            assert!(
-                matches!(PromotionPlan::decode(&damaged), Err(DecodeError::Damage(_))),
-                "{bit}"
-            );
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use crate::locks::{Mutex, RwLockReadGuard, RwLockWriteGuard};
 use crate::log::catalog::{Extent, StoredLog};
@@ -13,6 +14,10 @@ use crate::log::segment::own_store::FirstFrame;
 use crate::log::system::dir::LogDir;
 use crate::log::transactions::Numbers;
 use crate::log::types::{CatalogError, LogError, LogId, LogName, Offset};
+
+/// How long compaction of a log pauses after a peer has requested its frames. A peer that is still copying sends its
+/// next request within this time.
+const COPY_HOLD: Duration = Duration::from_secs(120);
 
 /// A log that the applier writes.
 #[derive(Debug)]
@@ -26,9 +31,9 @@ pub(crate) struct AppliedLog {
     stable_limit: Mutex<Option<Offset>>,
     files: LogFiles,
     is_deleted: AtomicBool,
-    pub(super) copy_hold: Mutex<CopyHold>,
+    copy_hold: Mutex<CopyHold>,
     /// Whether a peer's repair waits for this log to be compacted.
-    pub(super) is_compaction_requested: AtomicBool,
+    is_compaction_requested: AtomicBool,
 }
 
 impl AsRef<LogFiles> for AppliedLog {
@@ -39,10 +44,10 @@ impl AsRef<LogFiles> for AppliedLog {
 
 /// Keeps a log from being compacted while a peer copies it.
 #[derive(Debug, Default)]
-pub(super) struct CopyHold {
-    pub(super) until_us: u64,
+struct CopyHold {
+    until_us: u64,
     /// The first offset that the peer's last request asked for. A request for the same offset is a retry.
-    pub(super) start: Option<Offset>,
+    start: Option<Offset>,
 }
 
 impl Extent {
@@ -188,5 +193,31 @@ impl AppliedLog {
     /// Syncs the log and closes it for writing. It can still be read.
     pub(super) fn stop(&self) -> Result<(), LogError> {
         self.files().log().map_or(Ok(()), Log::close)
+    }
+
+    /// Notes that a peer can use this node's records only once they are compacted further.
+    pub(crate) fn request_compaction(&self) {
+        self.is_compaction_requested.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether [`AppliedLog::request_compaction`] was called since the last call of this.
+    pub(crate) fn take_compaction_request(&self) -> bool {
+        self.is_compaction_requested.swap(false, Ordering::Relaxed)
+    }
+
+    /// Pauses compaction of this log, because a peer is copying it for a snapshot. If this node purged delete markers
+    /// that the peer hasn't copied yet, the peer would have to start again. If it compacted beyond the snapshot's end,
+    /// the peer would need a newer snapshot.
+    pub(crate) fn note_copy(&self, start: Offset, now_us: u64) {
+        let mut hold = self.copy_hold.lock();
+        // A repeated request for the same offset doesn't extend the pause. Otherwise a peer that keeps retrying because
+        // its disk is full would block compaction until this node's disk is full, too.
+        if hold.start.replace(start) != Some(start) {
+            hold.until_us = now_us.saturating_add(COPY_HOLD.as_micros() as u64);
+        }
+    }
+
+    pub(super) fn is_being_copied(&self, now_us: u64) -> bool {
+        now_us < self.copy_hold.lock().until_us
     }
 }

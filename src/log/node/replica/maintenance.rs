@@ -1,11 +1,11 @@
-//! Checks and replaces the files of a node's logs while it runs: repairs, the scrub, packing and snapshots.
-//!
-//! The steps in which a node repairs a damaged segment. `packing/repair.rs` says which parts make a sound pack.
+//! The methods of `Replica` that check and replace the files of a running node: they repair a damaged segment, have
+//! peers confirm a short one, scrub, pack, and install a snapshot.
 //!
 //! A repair waits for peers, so it holds the log only during each step, and never delays a snapshot. Its pack is
 //! written in `raft/repair/`, where neither a pass nor the opening of the log can take it for a leftover.
+//! `packing/repair.rs` says which parts make a sound pack.
 //!
-//! Invariants
+//! Invariants of a repair
 //! - The checkpoint covers all that the node had applied after the last part, so a restart keeps the truncations and
 //!   the successors for which a peer has left out records.
 //! - The segment lies before the checkpoint's last one, which a restart cuts.
@@ -17,11 +17,11 @@ use std::io::ErrorKind;
 use std::ops::{ControlFlow, Range, RangeInclusive};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use super::applied_log::AppliedLog;
 use super::claim::{Claim, Confirmation};
 use super::cut_back::roll_back;
+use super::log_copy::{LogCopy, append_rest, move_producers, move_segments};
 use super::{Replica, ReplicaState, check_segments, open_unsynced};
 use crate::log::catalog::{
     Catalog, Checkpoint, Extent, LogEntry, LogSettings, StoredLog, counted_for_hold,
@@ -44,7 +44,7 @@ use crate::log::packing::repair::{EarlyEnd, RepairedSegment, SegmentRepair};
 use crate::log::packing::repair_error::{Protection, RepairError};
 #[cfg(feature = "program")]
 use crate::log::raft::{NodeIdentity, RaftDir};
-use crate::log::reading::frames::{FrameForm, Frames};
+use crate::log::reading::frames::Frames;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::bounds::lost_start_damage;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
@@ -55,18 +55,6 @@ use crate::log::types::{LogConfig, LogError, LogId, Offset};
 /// Says what keeps the server from compacting an open log up to an offset, if anything does.
 type FindProtection<'a> =
     &'a dyn Fn(&Log, &LogEntry, Offset) -> Result<Option<Protection>, LogError>;
-
-impl AppliedLog {
-    /// Notes that a peer can use this node's records only once they are compacted further.
-    pub(crate) fn request_compaction(&self) {
-        self.is_compaction_requested.store(true, Ordering::Relaxed);
-    }
-
-    /// Whether [`AppliedLog::request_compaction`] was called since the last call of this.
-    pub(crate) fn take_compaction_request(&self) -> bool {
-        self.is_compaction_requested.swap(false, Ordering::Relaxed)
-    }
-}
 
 impl Replica {
     pub(super) fn repair_dir(&self) -> LogDir {
@@ -379,30 +367,8 @@ impl Replica {
     }
 }
 
-/// How long compaction of a log pauses after a peer has requested its frames. A peer that is still copying sends its
-/// next request within this time.
-const COPY_HOLD: Duration = Duration::from_secs(120);
-
 // Packs the logs of a node. Each node packs independently of the others. It rewrites only the segments before the last
 // one in its checkpoint, because a restart cuts the log back into that last segment, and a pack can't be cut.
-
-impl AppliedLog {
-    /// Pauses compaction of this log, because a peer is copying it for a snapshot. If this node purged delete markers
-    /// that the peer hasn't copied yet, the peer would have to start again. If it compacted beyond the snapshot's end,
-    /// the peer would need a newer snapshot.
-    pub(crate) fn note_copy(&self, start: Offset, now_us: u64) {
-        let mut hold = self.copy_hold.lock();
-        // A repeated request for the same offset doesn't extend the pause. Otherwise a peer that keeps retrying because
-        // its disk is full would block compaction until this node's disk is full, too.
-        if hold.start.replace(start) != Some(start) {
-            hold.until_us = now_us.saturating_add(COPY_HOLD.as_micros() as u64);
-        }
-    }
-
-    fn is_being_copied(&self, now_us: u64) -> bool {
-        now_us < self.copy_hold.lock().until_us
-    }
-}
 
 impl Replica {
     /// Sets whether the records that are copied for a snapshot are compressed, for logs that have no setting of their
@@ -538,68 +504,6 @@ impl PassControl for Stoppable<'_> {
 
     fn set_temporary_bytes(&mut self, n_bytes: u64) {
         self.control.set_temporary_bytes(n_bytes);
-    }
-}
-
-/// The records of one log that are being copied.
-#[derive(Debug)]
-pub(crate) struct LogCopy {
-    receiver: Receiver,
-    /// The offsets of the log in the snapshot.
-    offsets: Range<Offset>,
-    /// The log's stable offset in the snapshot.
-    stable: Offset,
-}
-
-impl LogCopy {
-    /// The offsets that remain to be copied.
-    pub(crate) fn missing(&self) -> Range<Offset> {
-        self.receiver.next()..self.offsets.end
-    }
-
-    /// Whether the copy takes batches of lz4 and snappy whole.
-    pub(crate) const fn keeps_fast_codecs(&self) -> bool {
-        self.receiver.keeps_fast_codecs
-    }
-
-    /// Whether the log has to be copied again with [`Replica::copy_afresh`], instead of appending these frames.
-    pub(crate) fn is_stale_for(&self, frames: &Frames) -> bool {
-        let continues_own = self.receiver.log.first_readable() > self.offsets.start;
-        continues_own && frames.purged_to > Offset(0) || self.receiver.is_stale_for(frames)
-    }
-
-    /// Whether the source has compacted beyond the snapshot's stable offset. It may then have removed records whose
-    /// successors can't be read in this snapshot, so the node needs a later one.
-    pub(crate) fn needs_later_snapshot(&self) -> bool {
-        self.receiver.whole_at() > self.stable
-    }
-
-    /// Whether the source had purged delete markers from the copied records.
-    fn lacks_markers(&self) -> bool {
-        self.receiver.log.pack_status().purged_to > Offset(0)
-    }
-
-    pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        debug_assert!(!self.is_stale_for(frames), "the copy would keep keys that are deleted");
-        // The peer's active segment is compressed here, too. The peer will soon pack it, whereas this node packs
-        // nothing until all logs are copied.
-        if self.receiver.compresses {
-            self.receiver.append_packed(frames)
-        } else {
-            self.receiver.append(frames)
-        }
-    }
-
-    /// Saves the producer table of the source, after the last frames. Those don't show the producers of records that
-    /// were removed, evicted or compacted.
-    pub(crate) fn save_producers(&mut self, table: &[u8]) -> Result<(), LogError> {
-        self.receiver.save_producers(table)
-    }
-
-    /// Syncs and closes the copy. A later call of [`Replica::copy`] continues from its end.
-    pub(crate) fn close(mut self) -> Result<(), LogError> {
-        self.receiver.end_pack()?;
-        self.receiver.log.close()
     }
 }
 
@@ -869,43 +773,6 @@ impl Replica {
             dir.fs.identify(&path).map_err(|error| LogError::io("stat", &path, error))?;
         Ok(StoredLog { extent, segment, position })
     }
-}
-
-fn append_rest(copy: &LogCopy, log: Log) -> Result<(), LogError> {
-    let mut own = Receiver::new(Arc::new(log));
-    own.layout = copy.receiver.layout;
-    while own.next() < copy.offsets.end {
-        let rest = own.next()..copy.offsets.end;
-        own.append(&copy.receiver.log.read_frames_as(rest, FrameForm::WholeBatches)?)?;
-    }
-    own.end_pack()?;
-    own.log.close()
-}
-
-/// Replaces a log's producer table with that of its copy, if the copy has one. This comes before the snapshot's
-/// checkpoint, so that no installed log lacks its table. After a crash in between, the table is ahead of the log and is
-/// discarded, and the next snapshot brings another.
-fn move_producers(from: &LogDir, to: &LogDir) -> Result<(), LogError> {
-    let new = to.producers_path();
-    match to.fs.rename(&from.producers_path(), &new) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        Err(error) => Err(LogError::io("rename to", &new, error)),
-        Ok(()) => to.sync(),
-    }
-}
-
-fn move_segments(copy: LogCopy, to: &LogDir) -> Result<(), LogError> {
-    let from = copy.receiver.log.dir().clone();
-    copy.close()?;
-    for base in from.list()?.segments.iter().map(|files| files.base) {
-        for (old, new) in [
-            (from.store_path(base), to.store_path(base)),
-            (from.index_path(base), to.index_path(base)),
-        ] {
-            to.fs.rename(&old, &new).map_err(|error| LogError::io("rename to", &new, error))?;
-        }
-    }
-    to.sync()
 }
 
 /// The suffix of a directory that was replaced. The directory is renamed before it is deleted, so that no reader sees a

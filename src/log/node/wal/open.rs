@@ -1,4 +1,5 @@
-//! Creates, opens, checks and inspects the log of a cluster node. Opening finishes what a crash has interrupted.
+//! The methods of `MemberLog` that deal with its files as a whole: they create, open, check and inspect them, force a
+//! new cluster, and scrub the Raft state. Opening finishes what a crash has interrupted.
 
 use std::path::Path;
 use std::sync::Arc;

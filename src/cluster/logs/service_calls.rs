@@ -1,4 +1,5 @@
-//! The backend of a node, which commits through Raft. The Raft leader also leads all of Kafka's partitions and groups.
+//! How a node answers the calls of the service `Logs`: it implements `Backend`, and commits through Raft. The Raft
+//! leader also leads all of Kafka's partitions and groups.
 
 use std::sync::Arc;
 use std::time::Duration;
