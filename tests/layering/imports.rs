@@ -235,7 +235,7 @@ fn cycles_and_upward_imports_are_found() {
     let source = |path: &str, text: &str| Source::new(path, text);
     let sources = [
         source("log/mod.rs", "pub use types::Offset;"),
-        source("log/mod.rs", "pub use offset::Offset;"),
+        source("log/types/mod.rs", "pub use offset::Offset;"),
         source("log/types/offset.rs", "use std::fmt;"),
         source("log/writing/group.rs", "use crate::log::{Offset, reading::view};"),
         source(
