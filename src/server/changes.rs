@@ -192,8 +192,13 @@ impl Changes<'_> {
         Ok(self.actor.record_reset(group, topic, options, reset).await?)
     }
 
+    /// Handlers ask this before they parse the rest of a request, so that a denial comes before any other error.
+    pub(super) fn require_group(&self, group: &str, need: Need) -> Changed<()> {
+        Ok(self.caller.require_group(group, need)?)
+    }
+
     pub(super) fn require_reset(&self, group: &str, topic: &LogName) -> Changed<()> {
-        self.caller.require_group(group, Need::UseGroup)?;
+        self.require_group(group, Need::UseGroup)?;
         Ok(self.caller.require(topic, Need::Read)?)
     }
 

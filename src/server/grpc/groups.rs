@@ -53,6 +53,7 @@ pub(super) async fn reset(
     let changes = target::changes(logs, &request);
     let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
         request.into_inner();
+    changes.require_group(&group, Need::UseGroup)?;
     let topic = admission.log_name(&topic)?;
     let to = match to {
         Some(To::Start(true)) => ResetTo::Start,
@@ -87,6 +88,7 @@ pub(super) async fn delete_offsets(
 ) -> Result<v1::DeleteGroupResponse, Status> {
     let changes = target::changes(logs, &request);
     let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
+    changes.require_group(&group, Need::DeleteGroup)?;
     let topic = admission.log_name(&topic)?;
     changes.delete_group_offsets(&group, &topic, force).await?;
     Ok(v1::DeleteGroupResponse {})

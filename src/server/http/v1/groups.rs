@@ -134,13 +134,15 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
     let name = group_name(&request);
     let body = json_body::read(&context, request, &[]).await;
     let name = name?;
+    let changes = context.changes();
+    changes.require_group(&name, Need::UseGroup)?;
     let ResetGroup { topic, to, partition, dry_run, force } =
         json_body::parse(&body?.0, RESET_BODY)?;
     let to = reset_to(&OffsetSpec::parse(&to), &to)
         .map_err(|reason| RequestError::Malformed { reason, expected: RESET_BODY })?;
     let topic = context.app.admission.log_name(&topic)?;
     let options = ResetOptions { to, partition, dry_run, force };
-    let reset = context.changes().reset_group(&name, &topic, options).await?;
+    let reset = changes.reset_group(&name, &topic, options).await?;
     Ok(document(&ResetDocument::of(&name, topic.as_str(), dry_run, &reset))?)
 }
 
@@ -168,9 +170,10 @@ pub(super) async fn delete_group(
     request: Request,
 ) -> Result<StatusCode, Problem> {
     let name = group_name(&request)?;
+    let changes = context.changes();
+    changes.require_group(&name, Need::DeleteGroup)?;
     let query = Query::of(&request, &["topic", "force"])?;
     let force = query.get("force", truth)?.unwrap_or_default();
-    let changes = context.changes();
     match query.get("topic", |topic| Ok(topic.to_owned()))? {
         Some(topic) => {
             let topic = context.app.admission.log_name(&topic)?;
