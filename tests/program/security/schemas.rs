@@ -64,5 +64,8 @@ fn a_schema_of_another_topic_needs_permission_for_all_schemas() {
         block_on(proglog(&Vec::from_iter(words.split(' '))))
     };
     assert!(read("ann").is_err_and(|said| said.contains("can't read the schemas in _schemas")));
-    assert_eq!(read("bob").unwrap().trim(), "\"secret\"");
+    // The search prints its match, and then fails, since nobody has the schema of the third record.
+    let said = read("bob").unwrap_err();
+    assert!(said.starts_with("\"secret\"\n"), "{said}");
+    assert!(said.contains("1 record couldn't be decoded"), "{said}");
 }
