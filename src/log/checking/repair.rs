@@ -235,7 +235,12 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
     let of_segments = plan(&planned);
     let mut steps = plan_outcomes(dir, watch, highest, &of_segments)?;
     steps.extend(of_segments);
-    let gap = expected.gap_after_lost_end(&planned);
+    // A backup gets its gap when it is promoted. Until then, a gap would keep it from being continued.
+    let is_backup = matches!(
+        LogsFolder::of(&dir.root()).check_promoted(),
+        Err(LogError::UnpromotedCopy { is_backup: true, .. })
+    );
+    let gap = expected.gap_after_lost_end(&planned).filter(|_| !is_backup);
     steps.extend(gap.map(|offsets| RepairStep::LeaveGap { offsets }));
     Ok(Checked { planned, highest, steps, unrepairable })
 }
