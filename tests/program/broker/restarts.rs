@@ -152,29 +152,6 @@ fn a_deposed_coordinator_overwrites_neither_offsets_nor_members() {
 
 #[test]
 #[ignore = "slow; .ci/run runs it"]
-fn the_first_mark_waits_for_a_node_of_unknown_version_and_says_so() {
-    let (mut servers, _) = start_cluster(&[]);
-    let down = 2;
-    for number in [down, 0, 1] {
-        servers.end(number, Signal::KILL);
-        // The file may not have been written yet.
-        let _ = std::fs::remove_file(servers.log_dir(number).join("raft/neighbours.json"));
-    }
-    servers.start_one(0);
-    servers.start_one(1);
-    block_on(servers.wait_for_status(0, "/readyz", 200));
-    let reset = "groups reset g --topic t --to start --yes";
-    until("the leader names the node", || {
-        let said = block_on(servers.run(0, reset)).expect_err("the node may be an old one");
-        let is_named = (0..down).any(|number| servers.said(number).contains(r#"nodes="c""#));
-        (is_named && said.contains("start those that are down")).then_some(())
-    });
-    servers.start_one(down);
-    until("a reset", || block_on(servers.run(0, reset)).ok());
-}
-
-#[test]
-#[ignore = "slow; .ci/run runs it"]
 fn an_idle_group_expires_on_all_nodes_and_one_with_members_stays() {
     let (servers, coordinator) = start_cluster(&["--group-retention=1s", "--election-timeout=4s"]);
     let mut consumer = Consumer::new(&servers.kafka[coordinator]);

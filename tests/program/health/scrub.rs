@@ -168,10 +168,11 @@ async fn a_flipped_bit_on_a_follower_is_reported_in_each_kind_of_segment_and_aft
     let compressed = compress_to_vec(&plain.records[..], CompressionLevel::Fastest);
     let stored = Batch { attributes: 4, records: compressed.clone(), ..Batch::of(&records) };
     let mut producer = Connection::to(&servers.kafka[leader]);
-    // Half of the records are too few for a stored batch, so each gets a frame of its own.
-    let halves = [&Batch::of(&records[..50]), &Batch::of(&records[50..])];
+    // Two records are too few for a stored batch, so each gets a frame of its own.
+    let pairs = Vec::from_iter(records.chunks(2).map(Batch::of));
+    let pairs = Vec::from_iter(&pairs);
     for (topic, flags, batches) in [
-        ("plain", "", &halves[..]),
+        ("plain", "", &pairs[..]),
         ("stored", " --compress", &[&stored][..]),
         ("packed", " --compress --segment-bytes 1KiB", &[&plain][..]),
     ] {
