@@ -254,12 +254,12 @@ fn a_server_and_a_pipe_keep_the_floor_and_the_holds_also_by_turns() {
             place.run("logs create app --retain-bytes 128KiB --segment-bytes 16KiB").success();
             for (turn, is_served) in (0_u64..).zip(turns) {
                 // Each turn's records are held, except for those of the last.
-                let hold = turn * 6000;
+                let hold = turn * 10_000;
                 place.run(&format!("cursors set worker {hold} --log app --hold")).success();
                 if turn == 2 {
                     place.run("cursors delete worker --log app").success();
                 }
-                let lines = requests(turn * 6000..(turn + 1) * 6000);
+                let lines = requests(turn * 10_000..(turn + 1) * 10_000);
                 if is_served {
                     let serving = place.serve_with(flags);
                     let append =
@@ -275,14 +275,14 @@ fn a_server_and_a_pipe_keep_the_floor_and_the_holds_also_by_turns() {
 
                 let what = format!("turn {turn} of {turns:?} {flags}");
                 let kept = place.run("read --log app").success();
-                assert!(requests(0..(turn + 1) * 6000).ends_with(&kept), "{what}");
+                assert!(requests(0..(turn + 1) * 10_000).ends_with(&kept), "{what}");
                 assert!(turn == 2 || kept.len() >= lines.len(), "the hold is ignored in {what}");
                 assert!(n_bytes(&place.log()) >= 112 * KIB, "BELOW THE FLOOR in {what}");
                 assert!(
                     flags.is_empty() || kept.len() as u64 > 224 * KIB,
                     "counted in full in {what}"
                 );
-                assert!(turn == 0 || lowest(&place) > Some(5000), "nothing is removed in {what}");
+                assert!(turn == 0 || lowest(&place) > Some(9000), "nothing is removed in {what}");
             }
         }
     }
