@@ -240,8 +240,9 @@ fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, 
         LogsFolder::of(&dir.root()).check_promoted(),
         Err(LogError::UnpromotedCopy { is_backup: true, .. })
     );
-    let gap = expected.gap_after_lost_end(&planned).filter(|_| !is_backup);
-    steps.extend(gap.map(|offsets| RepairStep::LeaveGap { offsets }));
+    if !is_backup && let Some(offsets) = expected.gap_after_lost_end(&planned) {
+        steps.push(RepairStep::LeaveGap { offsets });
+    }
     Ok(Checked { planned, highest, steps, unrepairable })
 }
 

@@ -739,8 +739,10 @@ impl Log {
         // A damaged log may have a foreign store already. The right one must not count as foreign when it is put back.
         let is_intact = self.recovery.damage.is_empty();
         for segment in self.view.segments().iter().filter(|it| it.base < it.next()) {
-            let read = || FirstFrame::in_dir(&self.dir, segment.base).filter(|_| is_intact);
-            segment.first_frame.set(known.get(&segment.base).copied().or_else(read));
+            segment.first_frame.set(match known.get(&segment.base) {
+                None if is_intact => FirstFrame::in_dir(&self.dir, segment.base),
+                first_frame => first_frame.copied(),
+            });
         }
     }
 

@@ -365,7 +365,7 @@ impl Replica {
     }
 
     fn config_of(&self, log: &AppliedLog, initial_offset: Offset) -> LogConfig {
-        let observer = self.config.log.observer.clone().filter(|_| log.name.is_default());
+        let observer = if log.name.is_default() { self.config.log.observer.clone() } else { None };
         let config = self.entry(log).settings.apply_with_limit(&self.config.log, self.size_limit());
         LogConfig { initial_offset, observer, ..config }
     }
@@ -610,11 +610,10 @@ impl Replica {
         if !is_lost {
             return error;
         }
-        let damage =
-            || match error.store_base().filter(|_| log.dir.fs.is_dir(&log.dir.path).is_ok()) {
-                Some(base) => no_store(log, base),
-                None => self.damaged(format!("log {} has lost files: {error}", log.name)),
-            };
+        let damage = || match error.store_base() {
+            Some(base) if log.dir.fs.is_dir(&log.dir.path).is_ok() => no_store(log, base),
+            _ => self.damaged(format!("log {} has lost files: {error}", log.name)),
+        };
         log.check_exists().err().unwrap_or_else(damage)
     }
 

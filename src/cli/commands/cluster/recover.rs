@@ -190,7 +190,10 @@ pub(super) fn advice(dir: &Path) -> String {
 
 /// The directories of the logs that the node's checkpoint lists, if it can be read.
 fn checkpointed_logs(dir: &Path) -> Option<Vec<PathBuf>> {
-    let reader = CatalogReader::open(dir).ok().filter(|_| dir.join("raft/checkpoint").exists())?;
+    if !dir.join("raft/checkpoint").exists() {
+        return None;
+    }
+    let reader = CatalogReader::open(dir).ok()?;
     Some(reader.load().ok()?.logs().map(|log| reader.path_of(log)).collect())
 }
 

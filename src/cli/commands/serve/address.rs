@@ -57,11 +57,13 @@ pub(super) fn parse_advertised(text: &str) -> Result<String, String> {
     if let Some((_, address)) = text.split_once("://") {
         return Err(format!("`{text}` has a scheme: use {}", address.trim_end_matches('/')));
     }
-    let parts = text.rsplit_once(':').filter(|_| is_host_and_port(text));
-    let Some((host, port)) = parts.filter(|(_, port)| !port.ends_with(']')) else {
-        return Err(format!(
-            "`{text}` is not an address: use HOST:PORT such as log.example.com:8400"
-        ));
+    let (host, port) = match text.rsplit_once(':') {
+        Some((host, port)) if is_host_and_port(text) && !port.ends_with(']') => (host, port),
+        _ => {
+            return Err(format!(
+                "`{text}` is not an address: use HOST:PORT such as log.example.com:8400"
+            ));
+        }
     };
     if port.parse() == Ok(0_u16) {
         return Err(format!("`{text}` has no port that clients can connect to"));

@@ -298,7 +298,7 @@ impl DiskFull {
     /// Logs once that checkpoints have no space. They block nothing, but the WAL grows and trimmed records stay.
     pub(crate) fn note_checkpoint(&self, error: Option<&LogError>) {
         let lacked = std::mem::replace(&mut self.state().lacks_checkpoint, error.is_some());
-        if let Some(error) = error.filter(|_| !lacked) {
+        if !lacked && let Some(error) = error {
             tracing::error!("{error}; there is no checkpoint until space is freed");
         }
     }

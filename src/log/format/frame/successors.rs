@@ -40,7 +40,9 @@ impl Successors {
         if record.key.is_some() || record.record_type != 0 || offset.0 == 0 || unsynced == 0 {
             return None;
         }
-        record.timestamp_us.filter(|_| record.batch().has_more)?;
+        if record.timestamp_us.is_none() || !record.batch().has_more {
+            return None;
+        }
         let start = (FIELDS_BYTES + CHECKSUM_BYTES).checked_sub(n_after_value)?;
 
         // A varint begins with its lowest seven bits.
