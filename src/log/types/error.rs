@@ -390,8 +390,7 @@ pub enum LogError {
     Producer(#[from] ProducerError),
     /// A node of the cluster isn't known to support the request.
     #[error(
-        "this server is too old for this request or has only the default log, or a node of its cluster is too old or \
-         hasn't reported its version: nothing was done"
+        "a node of this cluster is too old for this request, or hasn't reported its version: nothing was done"
     )]
     UpgradeNeeded,
     /// The configuration cannot work.

@@ -30,6 +30,19 @@ impl LogService {
         Ok((target::log_name(&self.admission, name)?, target::log_id(id)?))
     }
 
+    /// Like [`LogService::named`], but a caller that doesn't meet `need` is denied whatever else its message has.
+    fn named_for<T>(
+        &self,
+        request: &Request<T>,
+        need: Need,
+        name: &str,
+        id: &str,
+    ) -> Result<(LogName, Option<LogId>), Status> {
+        let name = target::log_name(&self.admission, name)?;
+        target::caller(request).require(&name, need)?;
+        Ok((name, target::log_id(id)?))
+    }
+
     fn changes<T>(&self, request: &Request<T>) -> Changes<'_> {
         target::changes(&self.logs, request)
     }
@@ -124,7 +137,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ConfigureLogRequest>,
     ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
-        let (name, id) = self.named(&message.log, &message.log_id)?;
+        let (name, id) = self.named_for(&request, Need::ChangeTopic, &message.log, &message.log_id)?;
         let change = settings_change(message.settings, &message.unset)?;
         Ok(Response::new(self.changes(&request).configure_log(&name, id, change).await?.into()))
     }
@@ -134,7 +147,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteLogRequest>,
     ) -> Responded<v1::DeleteLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&message.log, &message.log_id)?;
+        let (name, id) = self.named_for(&request, Need::DeleteTopic, &message.log, &message.log_id)?;
         self.changes(&request).delete_log(&name, id).await?;
         Ok(Response::new(v1::DeleteLogResponse {}))
     }
@@ -144,7 +157,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::TruncateLogRequest>,
     ) -> Responded<v1::TruncateLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&message.log, &message.log_id)?;
+        let (name, id) = self.named_for(&request, Need::Truncate, &message.log, &message.log_id)?;
         let lowest = self.changes(&request).truncate_log(&name, id, Offset(message.before)).await?;
         Ok(Response::new(v1::TruncateLogResponse { lowest_offset: lowest.0 }))
     }
@@ -185,7 +198,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ConfigureTopicRequest>,
     ) -> Responded<v1::Topic> {
         let message = request.get_ref();
-        let (name, id) = self.named(&message.topic, &message.log_id)?;
+        let (name, id) = self.named_for(&request, Need::ChangeTopic, &message.topic, &message.log_id)?;
         let settings = settings_change(message.settings, &message.unset)?;
         let topic =
             self.changes(&request).configure_topic(&name, id, message.partitions, settings).await?;
@@ -197,7 +210,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteTopicRequest>,
     ) -> Responded<v1::DeleteTopicResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&message.topic, &message.log_id)?;
+        let (name, id) = self.named_for(&request, Need::DeleteTopic, &message.topic, &message.log_id)?;
         self.changes(&request).delete_topic(&name, id).await?;
         Ok(Response::new(v1::DeleteTopicResponse {}))
     }
@@ -304,7 +317,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteCursorRequest>,
     ) -> Responded<v1::DeleteCursorResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named(&message.log, &message.log_id)?;
+        let (name, id) = self.named_for(&request, CURSORS, &message.log, &message.log_id)?;
         let expected =
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
         self.changes(&request).delete_cursor(&name, id, &message.cursor, expected).await?;
