@@ -418,6 +418,7 @@ impl Client {
         let client = self.with_call_timeout(self.call_timeout().saturating_mul(n_sharing));
         let response = client.request_frames(range, form, false).await?;
         Ok(Frames {
+            are_local: false,
             bytes: response.frames.into(),
             next: Offset(response.next_offset),
             starts_segment: response.starts_segment,

@@ -51,7 +51,7 @@ fn plain_bytes(bytes: &[u8]) -> u64 {
     each_frame(bytes).map(of_frame).sum()
 }
 
-/// What a copy has to know about the frames that it appends.
+/// What a copy has to know about the frames that it writes into a pack.
 #[derive(Debug)]
 pub(in crate::log) struct FramesSummary {
     /// How many of the records are tombstones, which stand for lost ones.
@@ -61,6 +61,11 @@ pub(in crate::log) struct FramesSummary {
 }
 
 impl Frames {
+    /// Whether a copy has to write them into a pack.
+    pub(in crate::log) fn need_a_pack(&self) -> bool {
+        self.count.is_some() || self.is_compressed || self.compacted_to > Offset(0)
+    }
+
     /// The number of records in verified frames that were requested from `start` on.
     pub(crate) fn n_records(&self, start: Offset) -> u64 {
         let in_frame = |frame: &[u8]| {
@@ -198,12 +203,12 @@ impl Receiver {
         self.log.pack_status().compacted_to.max(of_pack)
     }
 
-    /// Verifies frames that continue the copy, and appends them. The caller has checked rule 1.
+    /// Checks frames that continue the copy, and appends them. The caller has checked rule 1.
     pub(in crate::log) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
-        if frames.count.is_some() || frames.is_compressed || frames.compacted_to > Offset(0) {
+        if frames.need_a_pack() {
             self.append_packed(frames)
         } else {
-            self.append_plain(frames)
+            self.append_plain(frames).map(drop)
         }
     }
 
@@ -245,9 +250,11 @@ impl Receiver {
         Ok(())
     }
 
-    fn append_plain(&mut self, frames: &Frames) -> Result<(), LogError> {
+    /// Like [`Receiver::append`], for frames that need no pack. Returns how many of their records are lost.
+    pub(in crate::log) fn append_plain(&mut self, frames: &Frames) -> Result<u64, LogError> {
         self.end_pack()?;
-        let mut batch = ReceivedBatch::copied(&frames.bytes, None, self.source)?;
+        let source = if frames.are_local { FrameSource::Own } else { self.source };
+        let mut batch = ReceivedBatch::copied(&frames.bytes, None, source)?;
         batch.is_standalone = self.is_standalone;
         let active = |log: &Log| log.view().segments().last().map(|active| active.base);
         let before = active(&self.log);
@@ -261,7 +268,7 @@ impl Receiver {
                 PackOptions { compress: true, layout: self.layout, ..PackOptions::default() };
             self.log.pack_in_layout(&options, &mut |_| ControlFlow::Continue(()))?;
         }
-        Ok(())
+        Ok(batch.n_lost)
     }
 
     /// Ends the open pack, and returns whether the copy needs the producer table of its source.

@@ -5,10 +5,6 @@
 pub(crate) enum FrameSource {
     /// A peer, a server or a file. The checksums are the only protection against damage on the way.
     Foreign,
-    /// This process has just encoded them.
-    #[cfg_attr(
-        not(feature = "program"),
-        allow(dead_code, reason = "only a node or a copy of Kafka")
-    )]
+    /// This process has just encoded them, or read and verified them.
     Own,
 }

@@ -14,7 +14,8 @@ use crate::log::index::ENTRY_BYTES;
 use crate::log::reading::pack_status::PackStatus;
 use crate::log::types::{LogError, Offset};
 
-/// A read of frames ends with the batch that passes this size, and within a batch at four times as much.
+/// A read of frames ends with the batch or the compressed block that passes this size, and within a batch at four times
+/// as much.
 const READ_BYTES: usize = 2 << 20;
 
 /// Room for such a read and the rest of a large batch. A buffer that had to double would cost a page fault for each page.
@@ -84,6 +85,8 @@ pub(crate) struct Frames {
     pub(crate) count: Option<u64>,
     /// The base offset of their segment, if the source tells it.
     pub(crate) segment: Option<Offset>,
+    /// Whether this process has read them from a directory, and so has verified their checksums itself.
+    pub(crate) are_local: bool,
     /// Compressed blocks of the source that hold some of them, in order. A copy may store these as they are.
     pub(crate) blocks: Vec<CompressedBlock>,
 }
@@ -103,7 +106,7 @@ impl Frames {
         Frames::read_into(view, range, form, None)
     }
 
-    /// Like [`Frames::read`], and fills in [`Frames::blocks`].
+    /// Like [`Frames::read`], for use in this process. Fills in [`Frames::blocks`].
     pub(in crate::log) fn read_with_blocks(
         view: &Arc<View>,
         range: Range<Offset>,
@@ -111,7 +114,7 @@ impl Frames {
     ) -> Result<Frames, LogError> {
         let mut collector = BlockCollector::default();
         let frames = Frames::read_into(view, range, form, Some(&mut collector))?;
-        Ok(Frames { blocks: collector.blocks, ..frames })
+        Ok(Frames { are_local: true, blocks: collector.blocks, ..frames })
     }
 
     fn read_into(
@@ -230,16 +233,16 @@ impl Frames {
                 self.next = scan.position();
             }
             // A copy would have to compress a block anew that two reads share.
-            let min_end = match scan.last_block() {
+            let block_end = match scan.last_block() {
                 Some(block) if collector.is_some() && block.header.kind.is_compressed() => {
                     block.header.offsets.end
                 }
                 _ => Offset(0),
             };
-            let mut is_full = self.next >= min_end && is_full(self.bytes.len(), has_more);
+            let mut is_full = is_full(self.bytes.len(), self.next, block_end, has_more);
             if !is_full && !scan.is_in_place() {
                 let start = self.bytes.len();
-                is_full = self.copy_run(scan, min_end, end);
+                is_full = self.copy_run(scan, block_end, end);
                 let frames = start..self.bytes.len();
                 count += frames.len() as f64 * scan.last_count_ratio().unwrap_or(1.0);
                 if let Some((collector, block)) = collector.as_mut().zip(scan.last_block())
@@ -266,8 +269,8 @@ impl Frames {
         self.has_batches = true;
     }
 
-    /// Copies the frames of the next run at once. Returns whether the read is full, which it isn't before `min_end`.
-    fn copy_run(&mut self, scan: &mut Scan, min_end: Offset, end: Offset) -> bool {
+    /// Copies the frames of the next run at once. Returns whether the read is full.
+    fn copy_run(&mut self, scan: &mut Scan, block_end: Offset, end: Offset) -> bool {
         let mut n_total = self.bytes.len();
         let mut has_ended = false;
         // A collector has to know which frames have a Raft index, so those of a pack come one by one.
@@ -279,7 +282,7 @@ impl Frames {
             }
             self.highest_transaction = self.highest_transaction.max(record.transaction());
             n_total += record.frame_bytes as usize;
-            has_ended = record.offset.next() >= min_end && is_full(n_total, has_more);
+            has_ended = is_full(n_total, record.offset.next(), block_end, has_more);
             true
         });
         if n_bytes > 0 {
@@ -300,9 +303,11 @@ impl Frames {
     }
 }
 
-/// Whether a read of frames ends after `n_bytes`, if the last of them does or doesn't belong to an unfinished batch.
-const fn is_full(n_bytes: usize, has_more: bool) -> bool {
-    n_bytes >= READ_BYTES * if has_more { 4 } else { 1 }
+/// Whether a read of frames ends after `n_bytes`, just before the offset `next`. It ends with a compressed block that
+/// is to be copied whole, if `block_end` isn't 0. Otherwise it tries to end with a batch.
+fn is_full(n_bytes: usize, next: Offset, block_end: Offset, has_more: bool) -> bool {
+    let awaits_batch = has_more && block_end == Offset(0);
+    n_bytes >= READ_BYTES * if awaits_batch { 4 } else { 1 } && next >= block_end
 }
 
 /// See [`Frames::previous_tag`].

@@ -8,7 +8,7 @@ use std::iter;
 use super::batch::BatchSize;
 use crate::log::format::frame::{self, BatchFields};
 use crate::log::format::frame_source::FrameSource;
-use crate::log::format::record::RecordRef;
+use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::StoredFrame;
 use crate::log::types::{CorruptReason, EntryId, LogError, Offset};
 
@@ -43,6 +43,8 @@ pub(in crate::log) struct ReceivedBatch<'a> {
     /// Whether one of the batches has a producer.
     pub(in crate::log) has_producers: bool,
     pub(in crate::log) size: BatchSize,
+    /// How many of the records are tombstones, which stand for lost ones.
+    pub(in crate::log) n_lost: u64,
     pub(in crate::log) first_offset: Offset,
     /// The first timestamp, if a record has one. No later one is lower.
     pub(in crate::log) first_timestamp_us: Option<u64>,
@@ -93,6 +95,7 @@ impl<'a> ReceivedBatch<'a> {
         let mut first_timestamp_us = None;
         let mut last_timestamp_us = 0;
         let mut has_producers = false;
+        let mut n_lost = 0;
 
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
@@ -131,10 +134,8 @@ impl<'a> ReceivedBatch<'a> {
             }
 
             let begins_batch = last.is_none_or(|(_, its_batch)| !its_batch.has_more);
-            has_producers |= match &received {
-                Received::Record(record) => begins_batch && record.producer().is_some(),
-                Received::Batch(stored) => stored.batch.producer.is_some(),
-            };
+            has_producers |= received.has_producer(begins_batch);
+            n_lost += u64::from(received.is_tombstone());
             received.add_to(&mut size, bytes.len() as u64);
             first_offset.get_or_insert(offset);
             last = Some((offset.plus(received.n_records() - 1), batch));
@@ -155,6 +156,7 @@ impl<'a> ReceivedBatch<'a> {
             is_standalone: false,
             has_producers,
             size,
+            n_lost,
             first_offset,
             first_timestamp_us,
         })
@@ -200,6 +202,19 @@ impl<'a> Received<'a> {
                 Some((stored.batch.timestamp_us, stored.batch.last_timestamp_us()))
             }
         }
+    }
+
+    /// Only the first record of a batch names its producer.
+    #[inline(always)]
+    fn has_producer(&self, begins_batch: bool) -> bool {
+        match self {
+            Received::Record(record) => begins_batch && record.producer().is_some(),
+            Received::Batch(stored) => stored.batch.producer.is_some(),
+        }
+    }
+
+    const fn is_tombstone(&self) -> bool {
+        matches!(self, Received::Record(RecordRef { record_type: TYPE_LOST, .. }))
     }
 
     const fn n_records(&self) -> u64 {

@@ -171,7 +171,7 @@ impl LogCopy {
         self.whole_at() <= self.receiver.next()
     }
 
-    /// Verifies frames that have the next offsets, and appends them. Returns how many of their records are lost.
+    /// Checks frames that have the next offsets, and appends them. Returns how many of their records are lost.
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<u64, LogError> {
         if frames.compacted_to > Offset(0)
             && self.marked_at.is_none()
@@ -183,10 +183,13 @@ impl LogCopy {
         if frames.compacted_to > Offset(0) {
             self.packed_from.get_or_insert(self.receiver.next());
         }
+        if !frames.need_a_pack() {
+            return self.receiver.append_plain(frames);
+        }
         let summary = frames.summary()?;
         self.last_tag = summary.last_tag;
         self.merge_from = frames.count.and(frames.segment).or(self.merge_from);
-        self.receiver.append(frames)?;
+        self.receiver.append_packed(frames)?;
         Ok(summary.n_lost)
     }
 
