@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use tokio::time::Instant;
 use tonic::{Response, Streaming};
 
@@ -17,7 +17,7 @@ use crate::log::copies::backup::kept_ids::{KeptId, KeptIds};
 use crate::log::copies::backup::log_copy::SourceOutcomes;
 use crate::log::{
     Baselines, CursorStatus, FileLoss, FrameBuffer, FrameForm, Frames, LogEntry, LogId, LogName,
-    LogSettings, LogSummary, Numbers, TransactionChange, TransactionOutcome,
+    LogSettings, LogSummary, Numbers, RecordRef, TransactionChange, TransactionOutcome,
 };
 use crate::records::filter::RecordFilter;
 use crate::service::{Chunk, Header, Missing, Offset, Record};
@@ -52,11 +52,19 @@ pub struct Records {
     options: RecordsOptions,
     filter: Option<RecordFilter>,
     /// If the caller accepts frames: the records of the last chunk that came in that form.
-    frames: Option<Bytes>,
+    frames: Option<UnreadFrames>,
     /// The open stream, if there is one, and its connection.
     stream: Option<OpenStream>,
     backoff: Backoff,
     is_done: bool,
+}
+
+/// The frames of a chunk that haven't been taken yet.
+#[derive(Debug, Default)]
+struct UnreadFrames {
+    bytes: Bytes,
+    /// The lowest offset that the first one may have.
+    next: Offset,
 }
 
 impl Client {
@@ -93,15 +101,45 @@ impl Records {
     }
 
     /// Lets the server send records as frames, which spares building each of them. Their chunk then has no records, so
-    /// the caller has to call [`Records::take_frames`] after each chunk.
+    /// the caller has to take all of them with [`Records::offer_frames`] before it asks for the next chunk.
     pub(crate) fn accepting_frames(mut self) -> Records {
-        self.frames = Some(Bytes::new());
+        self.frames = Some(UnreadFrames::default());
         self
     }
 
-    /// The frames of the last chunk, each of which [`FrameBuffer::first_record`] can decode.
-    pub(crate) fn take_frames(&mut self) -> Bytes {
-        self.frames.as_mut().map(std::mem::take).unwrap_or_default()
+    /// Offers `take` the remaining records of the last chunk that came as frames, until it returns `false`. Returns the
+    /// offset of that record, which the next call offers again.
+    #[inline]
+    pub(crate) fn offer_frames(
+        &mut self,
+        mut take: impl FnMut(&RecordRef<'_>) -> bool,
+    ) -> Result<Option<Offset>, ClientError> {
+        let Some(UnreadFrames { bytes, next }) = &mut self.frames else { return Ok(None) };
+        let mut rest = &bytes[..];
+        while !rest.is_empty() {
+            let record = match FrameBuffer::first_record(rest) {
+                Some(record) if (*next..self.position).contains(&record.offset) => record,
+                _ => {
+                    self.position = *next;
+                    return Err(self.out_of_order());
+                }
+            };
+            if !take(&record) {
+                let offset = record.offset;
+                bytes.advance(bytes.len() - rest.len());
+                return Ok(Some(offset));
+            }
+            *next = record.offset.next();
+            rest = &rest[record.frame_bytes as usize..];
+            if rest.is_empty() {
+                // The fingerprint is compared with that of a message, in which 0 stands for no time.
+                let last = v1::Record::from(Record::from(record.to_record()));
+                self.last_record = Some(RecordFingerprint::of(&last.into()));
+            }
+        }
+        // The stream can reuse its buffer only if nothing else refers to it.
+        *bytes = Bytes::new();
+        Ok(None)
     }
 
     /// Lets the stream go on up to `end`, or tail the log without one. It still notices if the log is replaced.
@@ -255,10 +293,15 @@ impl Records {
         let missing: Vec<Missing> = message.missing.into_iter().map(Missing::from).collect();
         let is_ordered = records.is_sorted_by(|one, next| one.offset < next.offset)
             && records.first().is_none_or(|first| first.offset >= self.position);
-        if !is_ordered || !self.keep_frames(message.frames) {
-            self.is_done = true;
-            let reason = format!("records out of order after offset {}", self.position);
-            return Err(self.client.error(AttemptFailure::Protocol(reason)));
+        if !is_ordered || (self.frames.is_none() && !message.frames.is_empty()) {
+            return Err(self.out_of_order());
+        }
+        if let Some(unread) = &mut self.frames {
+            debug_assert!(
+                unread.bytes.is_empty(),
+                "the records of the last chunk would be skipped"
+            );
+            *unread = UnreadFrames { bytes: message.frames, next: self.position };
         }
         self.last_record = records.last().map(RecordFingerprint::of).or(self.last_record);
         let after_records = records.last().map(|record| record.offset.next());
@@ -273,27 +316,11 @@ impl Records {
         Ok(Chunk { records, missing, next: self.position })
     }
 
-    /// Keeps the frames of a message, and moves past them. Returns whether they are well-formed and in order.
-    fn keep_frames(&mut self, frames: Bytes) -> bool {
-        let Some(kept) = &mut self.frames else { return frames.is_empty() };
-        let mut next = self.position;
-        let mut rest = &frames[..];
-        while !rest.is_empty() {
-            let Some(record) = FrameBuffer::first_record(rest).filter(|it| it.offset >= next)
-            else {
-                return false;
-            };
-            next = record.offset.next();
-            rest = &rest[record.frame_bytes as usize..];
-            if rest.is_empty() {
-                // The fingerprint is compared with that of a message, in which 0 stands for no time.
-                let last = v1::Record::from(Record::from(record.to_record()));
-                self.last_record = Some(RecordFingerprint::of(&last.into()));
-            }
-        }
-        self.position = next;
-        *kept = frames;
-        true
+    /// Ends the stream, because the server has sent records that are malformed or out of order.
+    fn out_of_order(&mut self) -> ClientError {
+        self.is_done = true;
+        let reason = format!("records out of order after offset {}", self.position);
+        self.client.error(AttemptFailure::Protocol(reason))
     }
 }
 

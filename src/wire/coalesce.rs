@@ -110,8 +110,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for Coalesced<S> {
             if buffer.filled().len() == n_before {
                 break;
             }
-            self.frames.lock().receive(&buffer.filled()[n_before..]);
-            buffer.set_filled(n_before);
+            let n_unchanged = self.frames.lock().receive_in_place(&buffer.filled()[n_before..]);
+            buffer.set_filled(n_before + n_unchanged);
+            if n_unchanged > 0 {
+                break;
+            }
         }
         Poll::Ready(Ok(()))
     }

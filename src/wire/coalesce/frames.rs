@@ -156,8 +156,19 @@ impl ConnectionFrames {
         }
     }
 
+    /// Like [`ConnectionFrames::receive`], when all output is delivered. Returns how many of the first bytes are the
+    /// next output as they are, so that most of a long frame isn't copied.
+    pub(super) fn receive_in_place(&mut self, input: &[u8]) -> usize {
+        debug_assert!(self.output.is_empty(), "the bytes would overtake earlier ones");
+        // The last byte of a frame is left to `receive`, which may have to add a field after it.
+        let n_unchanged = self.n_passing.saturating_sub(1).min(input.len());
+        self.n_passing -= n_unchanged;
+        self.receive(&input[n_unchanged..]);
+        n_unchanged
+    }
+
     /// Takes the next bytes from the socket.
-    pub(super) fn receive(&mut self, mut input: &[u8]) {
+    fn receive(&mut self, mut input: &[u8]) {
         while !input.is_empty() {
             if self.n_passing > 0 {
                 let (passed, rest) = input.split_at(self.n_passing.min(input.len()));
@@ -340,9 +351,12 @@ mod tests {
             }
             let mut frames = ConnectionFrames::new(0, 0);
             let mut rest = &input[..];
+            let mut delivered = BytesMut::new();
             for &(n_bytes, id, reader) in reads.iter().cycle() {
                 let Some(read) = rest.split_off(..n_bytes.min(rest.len())) else { break };
-                frames.receive(read);
+                delivered.put(frames.output.split());
+                let n_unchanged = frames.receive_in_place(read);
+                delivered.put(&read[..n_unchanged]);
                 frames.set_reader(id, [BodyReaderState::Absent, BodyReaderState::Busy, BodyReaderState::Waiting][reader]);
                 frames.release_due();
                 if rest.is_empty() {
@@ -351,7 +365,8 @@ mod tests {
             }
             (0..4).for_each(|id| frames.set_reader(id, BodyReaderState::Waiting));
             frames.release_due();
-            prop_assert_eq!(contents(&frames.output), contents(&input));
+            delivered.put(frames.output);
+            prop_assert_eq!(contents(&delivered), contents(&input));
         }
 
         #[test]

@@ -4,15 +4,13 @@ use std::collections::VecDeque;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
-use bytes::{Buf, Bytes};
-
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::held_back::{may_note_stop, note_stop};
 use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::target::sink::{Gap, ScanRequest, Sink};
 use crate::client::{Records, RecordsOptions};
-use crate::log::{FrameBuffer, LogEntry, Offset};
+use crate::log::{LogEntry, Offset};
 use crate::service::{Chunk, Missing, Record};
 
 /// How long to wait for a chunk before checking whether to go on.
@@ -28,8 +26,6 @@ pub(crate) struct ServerScan {
     /// The records of the last chunk, of which the sink has taken the first `n_taken`.
     records: Vec<Record>,
     n_taken: usize,
-    /// The records of the last chunk that the sink hasn't taken yet, if they came as frames. Such a chunk has no gaps.
-    frames: Bytes,
     /// The gaps of the last chunk that the sink hasn't got yet.
     missing: VecDeque<Missing>,
     pub(super) position: Offset,
@@ -57,14 +53,13 @@ impl ServerScan {
             stream: stream.matching(request.filter.cloned().unwrap_or_default()),
             records: Vec::new(),
             n_taken: 0,
-            frames: Bytes::new(),
             missing: VecDeque::new(),
             position,
         }
     }
 
     pub(super) fn read(&mut self, end: Offset, sink: &mut impl Sink) -> Result<(), Failure> {
-        while self.offer(end, sink) && self.position < end {
+        while self.offer(end, sink)? && self.position < end {
             sink.pause();
             self.stream.set_end(Some(end));
             match self.server.call(self.stream.next_chunk())? {
@@ -79,31 +74,35 @@ impl ServerScan {
     fn keep(&mut self, chunk: Chunk) {
         self.records = chunk.records;
         self.n_taken = 0;
-        self.frames = self.stream.take_frames();
         self.missing = chunk.missing.into();
     }
 
     /// Offers the sink what is left of the last chunk. Returns whether the scan goes on behind it.
-    fn offer(&mut self, end: Offset, sink: &mut impl Sink) -> bool {
-        while let Some(record) = FrameBuffer::first_record(&self.frames) {
-            if record.offset >= end || !sink.take(&record) {
-                self.position = record.offset;
-                return false;
+    fn offer(&mut self, end: Offset, sink: &mut impl Sink) -> Result<bool, Failure> {
+        // A chunk whose records came as frames has no gaps.
+        match self.stream.offer_frames(|record| record.offset < end && sink.take(record)) {
+            Ok(None) => {}
+            Ok(Some(declined)) => {
+                self.position = declined;
+                return Ok(false);
             }
-            let n_bytes = record.frame_bytes as usize;
-            self.frames.advance(n_bytes);
+            Err(error) => {
+                // The sink has taken the records before the malformed one.
+                self.position = self.stream.position();
+                return Err(Failure::from(&error));
+            }
         }
         for record in &self.records[self.n_taken..] {
             skip_before(record.offset, &mut self.missing, sink);
             if record.offset >= end || !sink.take(&record.borrowed()) {
                 self.position = record.offset;
-                return false;
+                return Ok(false);
             }
             self.n_taken += 1;
         }
         skip_before(Offset(u64::MAX), &mut self.missing, sink);
         self.position = self.position.max(self.stream.position());
-        sink.goes_on(self.position)
+        Ok(sink.goes_on(self.position))
     }
 
     pub(super) fn wait(
