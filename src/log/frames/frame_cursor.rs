@@ -128,6 +128,12 @@ impl FrameCursor {
         FrameCursor::with_reader(FrameReader::new(file, 0), base, at)
     }
 
+    /// Doubles the bytes of each read, which saves a few percent for a cursor that goes through a whole store.
+    pub(in crate::log) fn with_long_reads(mut self) -> Self {
+        self.reader.set_block_bytes(2 * SCAN_BLOCK_BYTES);
+        self
+    }
+
     /// Takes over a reader, so that the frame in its buffer isn't read again.
     pub(in crate::log) fn with_reader(
         mut reader: FrameReader,

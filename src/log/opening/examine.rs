@@ -63,7 +63,7 @@ pub(in crate::log) fn examine(
 
     // The index can't vouch for the end of the segment, so its frames are read.
     let start = walk_start(&report, &files).map_err(failed)?;
-    let walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
+    let walk = RecoveryScan::new(dir, &report, &files, start, None).map_err(failed)?;
     let store_len = report.store_len;
     walk.run(&mut report, &mut |at: Position| on_progress(at.0, store_len)).map_err(failed)?;
     Ok(report)
@@ -96,10 +96,8 @@ pub(in crate::log) fn examine_fully(
         && examine_live(&mut report, &files).map_err(failed)?;
 
     let start = RecordPosition { offset: report.base(), position: Position(0) };
-    let mut walk = RecoveryScan::new(dir, &report, &files, start).map_err(failed)?;
-    if is_live || is_clean {
-        walk.expect(report.extent);
-    }
+    let known = (is_live || is_clean).then_some(report.extent);
+    let walk = RecoveryScan::new(dir, &report, &files, start, known).map_err(failed)?;
     walk.run(&mut report, visitor).map_err(failed)?;
 
     if let SegmentState::Unclean { .. } = report.state {
@@ -151,8 +149,9 @@ pub(in crate::log) fn examine_known(
 
     let end = extent.end.min(store.len()?);
     let start = RecordPosition { offset: base, position: Position(0) };
-    let mut walk = RecoveryScan::new(dir, &report, &ExaminedFiles { store, index: None }, start)?;
-    walk.expect(SegmentExtent { end, ..extent });
+    let files = ExaminedFiles { store, index: None };
+    let known = Some(SegmentExtent { end, ..extent });
+    let mut walk = RecoveryScan::new(dir, &report, &files, start, known)?;
     if depth == CheckDepth::Checksums {
         walk.skip_intact_frames(on_progress);
     }

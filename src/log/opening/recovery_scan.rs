@@ -121,19 +121,26 @@ impl IntactRecords {
 }
 
 impl RecoveryScan {
+    /// If the segment's extent is `known` to have been durable, nothing after it is read. Otherwise the index tells.
     pub(in crate::log) fn new(
         dir: &LogDir,
         report: &SegmentReport,
         files: &ExaminedFiles,
         start: RecordPosition,
+        known: Option<SegmentExtent>,
     ) -> io::Result<RecoveryScan> {
         let base = report.base();
         let hints = Index::read(files.index.as_ref());
-        // Only the newest segment may be both large and unclean, so only its frames are kept in
-        // memory.
-        let is_newest = report.files.next_base.is_none();
-        let lengths =
-            if is_newest { FrameLengths::new(start) } else { FrameLengths::unknown(start) };
+        // The frames' lengths only serve to write a new index, which a segment with a known extent doesn't get. Only
+        // the newest segment may be both large and unclean, so only its lengths are kept in memory.
+        let lengths = match (known, report.files.next_base) {
+            (None, None) => FrameLengths::new(start),
+            _ => FrameLengths::unknown(start),
+        };
+        let (n_claimed, claims_all, end) = match known {
+            Some(extent) => (extent.n_records, true, extent.end),
+            None => (report.n_claimed(files)?, report.was_closed(), report.store_len),
+        };
         let mut sparse = SparseIndex::default();
         if start.position.0 > 0 {
             sparse.keep(IndexEntry { relative: RelativeOffset(0), position: Position(0) });
@@ -143,11 +150,11 @@ impl RecoveryScan {
             base,
             store_path: dir.store_path(base),
             store: Arc::clone(&files.store),
-            cursor: FrameCursor::new(Arc::clone(&files.store), base, start),
+            cursor: FrameCursor::new(Arc::clone(&files.store), base, start).with_long_reads(),
             hints,
-            end: report.store_len,
-            claimed: base.plus(report.n_claimed(files)?),
-            claims_all: report.was_closed(),
+            end,
+            claimed: base.plus(n_claimed),
+            claims_all,
             next_base: report.files.next_base,
             intact: IntactRecords {
                 lengths,
@@ -159,15 +166,6 @@ impl RecoveryScan {
             },
             damage: Damage::default(),
         })
-    }
-
-    /// Sets what is known to have been durable. Nothing after `extent` is read.
-    pub(in crate::log) fn expect(&mut self, extent: SegmentExtent) {
-        self.claimed = self.base.plus(extent.n_records);
-        self.claims_all = true;
-        self.end = extent.end;
-        // The frames' lengths only serve to write a new index, which a segment with a known extent doesn't get.
-        self.intact.lengths = FrameLengths::unknown(self.intact.lengths.start());
     }
 
     /// Checks the expected frames up to the first one that can't be read, without decompressing stored batches.
