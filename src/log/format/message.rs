@@ -101,7 +101,8 @@ impl MessageWriter {
 
     /// Writes a message within this one, also if it has no fields.
     pub(in crate::log) fn message(&mut self, field: u8, write: impl FnOnce(&mut MessageWriter)) {
-        let mut inner = MessageWriter::default();
+        // Each stored batch has such a message, and growing it would take four allocations.
+        let mut inner = MessageWriter::with_capacity(64);
         write(&mut inner);
         self.bytes(field, &inner.bytes);
     }
