@@ -5,6 +5,8 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use std::{io, mem};
 
+use tokio::sync::oneshot;
+
 use crate::locks::Mutex;
 
 /// The periodic threads of a log. Dropping this ends them.
@@ -29,6 +31,18 @@ impl Background {
         Ok(())
     }
 
+    /// Lets the thread of this name do its work once more, and waits for that. So a test needn't race with the thread.
+    #[cfg(test)]
+    pub(crate) async fn run_once(&self, name: &str) {
+        let (done, is_done) = oneshot::channel();
+        let has_name = |it: &&PeriodicThread| {
+            it.thread.as_ref().is_some_and(|thread| thread.thread().name() == Some(name))
+        };
+        let requests = self.0.lock().iter().find(has_name).and_then(|it| it.requests.clone());
+        requests.expect("a thread of that name").send(done).expect("the thread runs");
+        is_done.await.expect("the work doesn't panic");
+    }
+
     /// Takes the threads, for dropping them where waiting for their work may block.
     pub(crate) fn take(&self) -> Background {
         Background(Mutex::new(mem::take(&mut self.0.lock())))
@@ -47,8 +61,8 @@ async fn repeat_in_simulation(pause: Duration, mut work: impl FnMut()) {
 /// A thread that repeats some work until this is dropped.
 #[derive(Debug)]
 struct PeriodicThread {
-    /// Dropping the sender asks the thread to stop.
-    stop: Option<mpsc::Sender<()>>,
+    /// A request ends the pause, and is answered after the work. Dropping the sender asks the thread to stop.
+    requests: Option<mpsc::Sender<oneshot::Sender<()>>>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -58,22 +72,27 @@ impl PeriodicThread {
         pause: Duration,
         mut work: impl FnMut() + Send + 'static,
     ) -> io::Result<PeriodicThread> {
-        let (stop, stopped) = mpsc::channel();
+        let (requests, requested) = mpsc::channel();
         let thread = thread::Builder::new().name(name.to_owned()).spawn(move || {
+            let mut request: Option<oneshot::Sender<()>> = None;
             loop {
                 work();
-                if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
-                    break;
+                if let Some(done) = request {
+                    let _ = done.send(());
                 }
+                request = match requested.recv_timeout(pause) {
+                    Err(RecvTimeoutError::Disconnected) => break,
+                    received => received.ok(),
+                };
             }
         })?;
-        Ok(PeriodicThread { stop: Some(stop), thread: Some(thread) })
+        Ok(PeriodicThread { requests: Some(requests), thread: Some(thread) })
     }
 }
 
 impl Drop for PeriodicThread {
     fn drop(&mut self) {
-        self.stop = None;
+        self.requests = None;
         if let Some(thread) = self.thread.take() {
             // If the thread panicked, the panic hook has reported it.
             let _ = thread.join();

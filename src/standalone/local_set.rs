@@ -117,6 +117,20 @@ impl LocalLogSet {
         self.backend.default_log().watch_disk(watch)
     }
 
+    /// Runs one pass of retention over all logs.
+    #[cfg(test)]
+    pub(crate) async fn run_retention(&self) {
+        self.backend.storage.background.run_once("proglog-retain").await;
+    }
+
+    /// Runs one pass of the packer over all logs. That takes two ticks, since the first may only seal a segment.
+    #[cfg(test)]
+    pub(crate) async fn run_packer(&self) {
+        for _ in 0..2 {
+            self.backend.storage.background.run_once("proglog-pack").await;
+        }
+    }
+
     /// Returns the default log.
     #[must_use]
     pub fn log(&self) -> LogHandle {

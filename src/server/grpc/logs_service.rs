@@ -137,7 +137,8 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ConfigureLogRequest>,
     ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
-        let (name, id) = self.named_for(&request, Need::ChangeTopic, &message.log, &message.log_id)?;
+        let (name, id) =
+            self.named_for(&request, Need::ChangeTopic, &message.log, &message.log_id)?;
         let change = settings_change(message.settings, &message.unset)?;
         Ok(Response::new(self.changes(&request).configure_log(&name, id, change).await?.into()))
     }
@@ -147,7 +148,8 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteLogRequest>,
     ) -> Responded<v1::DeleteLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named_for(&request, Need::DeleteTopic, &message.log, &message.log_id)?;
+        let (name, id) =
+            self.named_for(&request, Need::DeleteTopic, &message.log, &message.log_id)?;
         self.changes(&request).delete_log(&name, id).await?;
         Ok(Response::new(v1::DeleteLogResponse {}))
     }
@@ -198,7 +200,8 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ConfigureTopicRequest>,
     ) -> Responded<v1::Topic> {
         let message = request.get_ref();
-        let (name, id) = self.named_for(&request, Need::ChangeTopic, &message.topic, &message.log_id)?;
+        let (name, id) =
+            self.named_for(&request, Need::ChangeTopic, &message.topic, &message.log_id)?;
         let settings = settings_change(message.settings, &message.unset)?;
         let topic =
             self.changes(&request).configure_topic(&name, id, message.partitions, settings).await?;
@@ -210,7 +213,8 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteTopicRequest>,
     ) -> Responded<v1::DeleteTopicResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named_for(&request, Need::DeleteTopic, &message.topic, &message.log_id)?;
+        let (name, id) =
+            self.named_for(&request, Need::DeleteTopic, &message.topic, &message.log_id)?;
         self.changes(&request).delete_topic(&name, id).await?;
         Ok(Response::new(v1::DeleteTopicResponse {}))
     }

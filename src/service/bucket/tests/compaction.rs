@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use super::lost_segments::lose_two_records;
-use super::producers::{Server, batch, name, until};
+use super::producers::{Server, batch, name};
 use super::scene::{FAIL, Scene, backing_up, evicting, large, numbers, stepping};
 use crate::bucket::Scope;
 use crate::bucket::memory::MemoryBucket;
@@ -50,7 +50,7 @@ async fn put(scene: &Scene, values: Range<u64>) {
 async fn a_log_is_uploaded_anew_after_each_compaction() {
     let scene = scene_with(backing_up()).await;
     // The retention thread changes the catalog once for a compacted log, and a cycle would upload that change.
-    until("the baselines are stored", async || scene.catalog().baselines.is_some()).await;
+    scene.set.run_retention().await;
     let mut writer = scene.writer();
     for start in [0, 5] {
         scene.fill("a", start..start + 5).await;
@@ -147,7 +147,8 @@ async fn an_absent_bucket_does_not_stop_compaction() {
     writer.run(None).await.unwrap_err();
     assert!(!scene.served.is_compaction_paused(), "PAUSED");
     scene.configure("a", compacted()).await;
-    until("the log is compacted", async || scene.read("a").await.len() < 9).await;
+    scene.set.run_packer().await;
+    assert!(scene.read("a").await.len() < 9, "the log is compacted");
 }
 
 #[tokio::test]
@@ -203,7 +204,7 @@ async fn a_compacted_log_is_uploaded_anew_if_one_of_its_packs_is_lost() {
 #[tokio::test]
 async fn a_server_with_a_bucket_stores_its_baselines_before_any_log_is_packed() {
     let scene = Scene::evicted().await;
-    until("the baselines are stored", async || scene.catalog().baselines.is_some()).await;
+    scene.set.run_retention().await;
     let catalog = scene.catalog();
     let id = catalog.get(&name("a")).unwrap().id;
     assert!(catalog.baselines.as_ref().unwrap().get(id).is_none());

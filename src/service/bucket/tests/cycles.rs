@@ -50,7 +50,7 @@ async fn an_idle_server_sends_no_request() {
     scene.set.close().await.unwrap();
     let scene = scene.restart(scene.served.settings);
     // Retention would otherwise change the catalog between the two cycles.
-    until("the baselines are stored", async || scene.catalog().baselines.is_some()).await;
+    scene.set.run_retention().await;
     let mut writer = scene.writer();
     writer.run(None).await.unwrap();
     let requests = scene.watch_requests();

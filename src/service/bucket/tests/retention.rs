@@ -5,19 +5,18 @@ use std::sync::Arc;
 
 use super::DIR;
 use super::memory_disk::End;
-use super::producers::{fill_disk, name, until};
+use super::producers::{fill_disk, name};
 use super::random::Random;
 use super::scene::{FAIL, HOUR, HOUR_US, Scene, evicting, numbers};
 use crate::log::{LogConfig, LogSet, LogSettings, Offset};
 use crate::service::BucketSettings;
 use crate::text::time::now_us;
 
-/// Sets limits for the log `a`, and returns its log start offset once they have removed records.
+/// Sets limits for the log `a`, and returns its log start offset after a pass of retention.
 async fn start_after(scene: &Scene, settings: LogSettings) -> u64 {
     scene.configure("a", settings).await;
-    let log = scene.log("a").await;
-    until("retention removes records", async || log.info().lowest > Offset(0)).await;
-    log.info().lowest.0
+    scene.set.run_retention().await;
+    scene.log("a").await.info().lowest.0
 }
 
 fn retaining(n_bytes: u64) -> LogSettings {

@@ -6,6 +6,7 @@ use super::producers::{Server, name, until};
 use crate::log::{LogSettings, Offset, SettingsChange};
 use crate::service::packer::compactable_to;
 use crate::service::{LocalLogSetConfig, Packing, RetainedLog};
+use crate::text::time::now_us;
 
 /// A value that fills a segment.
 fn large(text: &str) -> String {
@@ -31,14 +32,17 @@ async fn retention_removes_aborted_records_and_stops_at_an_open_transaction() {
         client.abort().await.unwrap();
         client.send("a", 1, &large("open")).await;
         server.append("a", &large("behind")).await;
+        let appended_us = now_us();
+        until("the records have expired", async || now_us() > appended_us + 1000).await;
         configure(&server, settings).await;
-        until("the aborted record is removed", async || lowest(&server).await > 0).await;
+        server.set.run_retention().await;
         assert_eq!(lowest(&server).await, 1);
         client.commit().await.unwrap();
         // A new segment starts the next check at once.
         server.append("a", &large("new")).await;
         server.append("a", &large("new")).await;
-        until("retention goes on", async || lowest(&server).await > 1).await;
+        server.set.run_retention().await;
+        assert!(lowest(&server).await > 1, "retention goes on");
     };
     tokio::join!(check(by_age), check(by_size));
 }
@@ -77,10 +81,11 @@ async fn compaction_leaves_an_open_transaction_to_a_later_pass() {
     let client = server.init("t").await;
     client.send("a", 0, &large("open")).await;
     configure(&server, LogSettings { compact: true, ..Default::default() }).await;
-    until("the first pass is done", async || server.values("a").await.len() < 2).await;
+    server.set.run_packer().await;
     assert_eq!(server.values("a").await, ["new"]);
     client.commit().await.unwrap();
-    until("the second pass is done", async || server.values("a").await == ["open"]).await;
+    server.set.run_packer().await;
+    assert_eq!(server.values("a").await, ["open"]);
 }
 
 #[tokio::test]
