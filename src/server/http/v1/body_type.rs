@@ -29,9 +29,10 @@ const EXPECTED: &str =
 impl BodyType {
     /// Reads the headers. An empty value counts as no header.
     pub(super) fn of(headers: &HeaderMap) -> Result<BodyType, RequestError> {
-        let content_type = headers.get(CONTENT_TYPE).map(|value| value.as_bytes().trim_ascii());
-        let Some(content_type) = content_type.filter(|value| !value.is_empty()) else {
-            return Ok(BodyType::Raw);
+        let content_type = match headers.get(CONTENT_TYPE).map(|it| it.as_bytes().trim_ascii()) {
+            // Most single appends have this type, and parsing it would be a fortieth of their work.
+            None | Some(b"" | b"application/octet-stream") => return Ok(BodyType::Raw),
+            Some(content_type) => content_type,
         };
         let (essence, parameters) = split_at_first(content_type, b';');
         let mut essence = Cow::from(essence.trim_ascii());
