@@ -36,7 +36,7 @@ use crate::log::system::fs::StorageFile;
 use crate::log::types::Position;
 
 pub(crate) use entry::ENTRY_BYTES;
-pub(super) use entry::{EntryBytes, IndexEntry, count_entries, read_entry};
+pub(super) use entry::{EntryBytes, IndexEntry, count_entries, count_entries_in, read_entry};
 pub(super) use mapped::{MappedIndex, says_synced};
 pub(super) use sparse::SparseIndex;
 pub(super) use stream::{EntryReader, EntryWriter};

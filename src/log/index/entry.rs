@@ -1,6 +1,7 @@
 //! An entry of an index, and how to read and count entries in the file.
 
 use std::io;
+use std::ops::Range;
 
 use crate::log::format::protobuf::put_array;
 use crate::log::system::fs::{StorageFile, read_full};
@@ -57,6 +58,14 @@ pub(in crate::log) fn read_entry(
 /// Entry 0 is all zeros, like unused space. So it counts only if entry 1 is there, or if `from`
 /// isn't 0.
 pub(in crate::log) fn count_entries(file: &dyn StorageFile, from: u64) -> io::Result<u64> {
+    count_entries_in(file, from..u64::MAX)
+}
+
+/// Like [`count_entries`] from the start of `range` on, but reads no further block once it has reached the end.
+pub(in crate::log) fn count_entries_in(
+    file: &dyn StorageFile,
+    Range { start: from, end }: Range<u64>,
+) -> io::Result<u64> {
     let mut block = vec![0; 4096 * ENTRY_BYTES as usize];
     let mut n_entries = from;
     // Entry 0 can't be told from unused space, so the count begins with entry 1.
@@ -73,7 +82,7 @@ pub(in crate::log) fn count_entries(file: &dyn StorageFile, from: u64) -> io::Re
             next += 1;
             n_entries = next;
         }
-        if n_in_block * ENTRY_BYTES < block.len() as u64 {
+        if n_entries >= end || n_in_block * ENTRY_BYTES < block.len() as u64 {
             return Ok(n_entries);
         }
     }
