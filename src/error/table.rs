@@ -462,7 +462,7 @@ stable_codes! {
     /// are copied. Follow the hint, which is usually to run the command again.
     IncompleteCopy = row("incomplete_copy", Damaged),
     /// A search has printed its matches, but couldn't look at some records: they are only in a bucket, weren't decoded,
-    /// or were removed meanwhile. The hint says how to search them.
+    /// are lost, or were removed meanwhile. The hint says what to do.
     IncompleteSearch = row("incomplete_search", Failed),
     /// A password or a token would be sent to another machine without TLS. Add `--tls-ca`.
     InsecureToken = row("insecure_token", Usage)

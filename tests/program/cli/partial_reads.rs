@@ -124,6 +124,49 @@ fn follow_ends_once_the_time_of_until_has_passed() {
 }
 
 #[test]
+fn a_search_fails_if_it_would_have_looked_at_a_lost_first_segment() {
+    let place = Place::new();
+    for value in ["lost", "kept", "kept"] {
+        let line = format!("{value:1000}\n");
+        place.run_with("append --segment-bytes 1KiB", line.as_bytes()).success();
+    }
+    for file in ["0.store", "0.index"] {
+        std::fs::remove_file(place.log().join(file)).expect("removed");
+    }
+    let search = |place: &Place, to: &str| {
+        let read = |flags: &str| place.run(&format!("read --format %o --grep kept {flags}{to}"));
+        for flags in ["--offset start", "--tail 3", "--offset -3", "--since 1h"] {
+            assert_incomplete(read(flags), "1\n2\n", "@default has lost offset 0");
+        }
+        for flags in ["--offset 1", "--tail 2", "--offset -2"] {
+            assert_eq!(read(flags).success(), "1\n2\n");
+        }
+    };
+    search(&place, "");
+    let server = place.serve();
+    search(&Place::new(), &format!(" --server {}", server.grpc));
+    drop(server);
+
+    place.run("truncate --before 1").success();
+    assert_eq!(place.run("read --grep lost").success(), "");
+}
+
+#[test]
+fn a_gap_does_not_hide_a_lost_first_segment_from_a_search() {
+    let place = Place::new();
+    place.run_with("append", b"lost\n").success();
+    place.run("promote --yes").success();
+    place.run_with("append", b"kept\n").success();
+    for file in ["0.store", "0.index"] {
+        std::fs::remove_file(place.log().join(file)).expect("removed");
+    }
+    for flags in ["--offset -2", "--since 1h"] {
+        let search = place.run(&format!("read --grep kept {flags}"));
+        assert_incomplete(search, "kept\n", "has lost offset 0");
+    }
+}
+
+#[test]
 fn a_read_that_retention_overtakes_says_that_records_were_removed() {
     let place = Place::new();
     let lines = format!("{}\n", "x".repeat(999)).repeat(1000);

@@ -18,12 +18,13 @@ use crate::serving::Serving;
 const LOSSES: [&[u64]; 5] = [&[], &[0], &[2], &[4], &[0, 2, 4]];
 
 /// Each command with its exit code for each loss. A `d` says that it exits with 0, but calls the log damaged.
-const CHECKS: [(&str, &str); 9] = [
+const CHECKS: [(&str, &str); 10] = [
     ("verify LOG", "0 3 3 3 3"),
     ("info LOG", "0 d d d d"),
     ("logs list", "0 d d d d"),
     ("dump-index --check LOG", "0 3 3 3 3"),
     ("read LOG", "0 0 3 3 3"),
+    ("read --grep absent LOG", "0 1 3 3 3"),
     ("repair --yes LOG", "0 3 3 3 3"),
     ("repair --yes --accept-loss LOG", "0 0 0 0 0"),
     ("backup new", "0 3 3 3 3"),

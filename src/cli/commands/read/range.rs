@@ -54,7 +54,31 @@ pub(super) fn of_summary(
     };
     let mut partition = MergedPartition::new(source, entry_of(log), start..end);
     partition.stop = source.target.stop(log);
+    partition.is_known_intact = log.problem.is_none();
     Ok(partition)
+}
+
+/// The offsets that a log has lost before its oldest segment, if `spec` would have selected some of them.
+pub(super) fn lost_start(
+    source: &ReadSource<'_>,
+    partition: &MergedPartition,
+    spec: OffsetSpec,
+) -> Option<Range<Offset>> {
+    let n_wanted = match spec {
+        _ if partition.is_known_intact => return None,
+        OffsetSpec::End | OffsetSpec::From(_) | OffsetSpec::Range { from: Some(_), .. } => {
+            return None;
+        }
+        OffsetSpec::Newest(n_records) => n_records,
+        OffsetSpec::Start | OffsetSpec::Range { .. } | OffsetSpec::Times { .. } => u64::MAX,
+    };
+    // Reading reports whatever else is wrong with the log.
+    let bounds = source.target.bounds(&partition.log, Offset(0)).ok()?;
+    let lost = bounds.first_lost?..bounds.offsets.start;
+    let gaps = source.target.summary(&partition.log).ok()?.gaps;
+    let begins_at_start = partition.unread.start <= gaps.skip(lost.end);
+    let wants_more = gaps.n_records(partition.unread.clone()) < n_wanted;
+    (!lost.is_empty() && begins_at_start && wants_more).then_some(lost)
 }
 
 /// Adds a hint with values of `--offset` that work.

@@ -27,6 +27,7 @@ use crate::log::{GapList, LogEntry, LogName, Offset, TopicSummary};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::SpanEnd;
 use crate::text::time::now_us;
+use crate::text::words::offset_range;
 
 /// The pause before `--follow` polls.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -104,6 +105,7 @@ impl<'a> RecordReader<'a> {
         follows: bool,
     ) -> anyhow::Result<RecordReader<'a>> {
         let args = source.args;
+        let lost = describe_lost_starts(source, &partitions, spec);
         let mut first_wanted = MergePlace::default();
         if let OffsetSpec::Newest(n_records) = spec
             && partitions.len() > 1
@@ -115,6 +117,9 @@ impl<'a> RecordReader<'a> {
         {
             let first_match = range::keep_last_matches(source, &mut partitions, n_matches)?;
             first_wanted = first_wanted.max(first_match);
+        }
+        if first_wanted == MergePlace::default() && !lost.is_empty() {
+            source.miss(lost.join("; "), "`proglog verify` says what to do about a lost segment");
         }
 
         // A list has only the logs that the caller may see. Reading reports whatever is wrong with the target.
@@ -486,7 +491,23 @@ fn if_removed(failure: Failure) -> Failure {
     }
 }
 
-// Finds the records at which a search can't look: those that are only in a bucket, and those that need `--decode`.
+// Finds the records at which a search can't look: those that are lost, only in a bucket, or in need of `--decode`.
+
+/// Names the records that a search would have looked at, if their logs hadn't lost their first segments.
+fn describe_lost_starts(
+    source: &ReadSource<'_>,
+    partitions: &[MergedPartition],
+    spec: OffsetSpec,
+) -> Vec<String> {
+    let args = source.args;
+    if !args.filter.is_search() || args.commits() || args.count == Some(0) {
+        return Vec::new();
+    }
+    Vec::from_iter(partitions.iter().filter_map(|partition| {
+        let offsets = offset_range(&range::lost_start(source, partition, spec)?);
+        Some(format!("{} has lost {offsets}", partition.log.name))
+    }))
+}
 
 /// Reports evicted records that a read of a directory would leave out silently. `logs` is the directory's catalog, and
 /// no record before `first_wanted` is asked for.
