@@ -194,7 +194,7 @@ fn truncate(
         let before = target.resolve_point(&entry, &mut offsets, point, now_us)?;
         let removal =
             target.truncate(&entry, &offsets, &Truncation { before, ..request }, quiet)?;
-        let keeps_older = removal.lowest < before;
+        let keeps_older = removal.lowest < log.gaps.skip_back(before);
         Ok((removal, keeps_older))
     };
 

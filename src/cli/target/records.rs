@@ -354,7 +354,7 @@ impl Target {
                 } else {
                     lowest = server.call(server.of(log).truncate_before(request.before))?;
                 }
-                if lowest < request.before {
+                if lowest < summary.gaps.skip_back(request.before) {
                     context.note("only whole segments are removed, and none that a cursor or an open transaction holds");
                 }
                 let records = summary.gaps.n_records(offsets.start..lowest);

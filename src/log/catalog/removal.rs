@@ -86,8 +86,10 @@ impl<'a> RemovalFacts<'a, '_> {
         let stable = requested.min(self.stable_offset);
         let hold = if is_eviction { None } else { entry.hold() };
         let mut unheld = held_before(self.segments, stable, hold, self.hold_bytes);
-        if kind == RemovalKind::Retention {
-            // If the records after a gap are held, the gap stays with them.
+        let held_from = if unheld < stable { hold } else { None };
+        if matches!(kind, RemovalKind::Retention | RemovalKind::Truncation) {
+            // A gap stays with the records after it. Otherwise a consumer or a backup that has got up to the gap would
+            // seem to have missed records.
             unheld = SegmentInfo::gaps_in(self.segments).skip_back(unheld);
         }
         let unheld_end = self.end_of_segments(unheld);
@@ -126,7 +128,7 @@ impl<'a> RemovalFacts<'a, '_> {
             eviction,
             before,
             first_local,
-            held_from: hold.filter(|_| unheld < stable),
+            held_from,
             overtaken_hold: hold.filter(|hold| unheld_end.is_some_and(|end| end > *hold)),
         })
     }
@@ -227,13 +229,19 @@ mod tests {
     }
 
     #[test]
-    fn retention_keeps_a_gap_before_held_records() {
+    fn a_gap_stays_with_the_records_after_it() {
         let mut segments = segments();
         segments[1].is_gap = true;
         let entry = held_at(30);
-        for (kind, start) in [(Retention, 20), (Truncation, 30)] {
-            let plan = facts(&entry, &segments, 50).plan(kind, Offset(40)).unwrap();
-            assert_eq!(plan.start, Offset(start), "{kind:?}");
+        for (kind, before, held_from) in
+            [(Retention, 40, Some(30)), (Truncation, 40, Some(30)), (Truncation, 30, None)]
+        {
+            let plan = facts(&entry, &segments, 50).plan(kind, Offset(before)).unwrap();
+            assert_eq!(
+                (plan.start, plan.held_from),
+                (Offset(20), held_from.map(Offset)),
+                "{kind:?}"
+            );
         }
     }
 

@@ -456,11 +456,24 @@ fn a_node_is_made_once_and_the_copies_that_were_set_aside_are_kept() {
 }
 
 #[test]
+fn an_older_backup_goes_on_after_a_truncation_up_to_the_end_of_a_gap() {
+    let sites = Sites::new();
+    sites.place.run("promote --yes").success();
+    let truncated = sites.place.run("truncate --topic orders --before end");
+    assert!(!truncated.stderr.contains("older records stay"), "{}", truncated.stderr);
+    truncated.success();
+    sites.append("--topic orders", "new", 1);
+
+    sites.back_up("").success();
+    assert_eq!(sites.ends()[1], 4 + GAP);
+}
+
+#[test]
 fn an_older_backup_marks_a_removed_gap_without_a_tombstone_for_each_offset() {
     let sites = Sites::new();
     sites.place.run("promote --yes").success();
     sites.append("--topic orders", "new", 1);
-    sites.place.run(&format!("--log orders truncate --before {}", 3 + GAP)).success();
+    sites.place.run("--log orders truncate --before end").success();
 
     assert_fails(sites.back_up(""), 4, "--accept-loss");
     sites.back_up("--accept-loss").success();
