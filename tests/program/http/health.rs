@@ -14,6 +14,7 @@ use crate::disk_call::Call;
 use crate::http::support::{Server, defaults, produce_body};
 use crate::in_process::{self, ANY_PORT, listen_at};
 use crate::memory_disk::MemoryDisk;
+use crate::waiting::wait_until;
 
 /// Checks a server whose first record is intact, and whose log rejects appends for this reason.
 #[track_caller]
@@ -69,6 +70,8 @@ fn a_log_on_a_failing_or_full_disk_is_alive_but_not_ready() {
         server.produce("QQ==");
         disk.intercept(move |call, _| if call == failing { Err(error.into()) } else { Ok(()) });
         assert_ne!(server.send("POST", "/", produce_body("QQ==")).status, 200, "{code}");
+        // A log responds to its appends before it publishes its new state.
+        wait_until("the server isn't ready", || server.send("GET", "/readyz", "").status != 200);
         assert_alive_but_not_ready(&server, status, code);
     }
 }
