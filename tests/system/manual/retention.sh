@@ -1,8 +1,9 @@
 # The set-up of docs/retention.md for ./run: a server whose topic has old and new records.
 # shellcheck disable=SC2034
 
-# The compressed size depends on the timestamps, and on where the segments end.
-varies='s/[0-9.]+ KiB/SIZE/g'
+# The compressed size depends on the timestamps, and on where the segments end. If a pass begins during the append, the
+# last few records stay in the active segment, and go on waiting.
+varies='s/[0-9.]+ (KiB|B)\b/SIZE/g'
 polled='^proglog topics describe'
 
 {
