@@ -42,6 +42,7 @@ pub use crate::log::fuzzing::frame::frame;
 pub use crate::log::fuzzing::journal::journal;
 pub use crate::log::fuzzing::outcomes::outcomes;
 pub use crate::log::fuzzing::pack::pack;
+#[cfg(feature = "directory")]
 pub use crate::log::fuzzing::restore::restore;
 pub use crate::log::fuzzing::stored_batch::stored_batch;
 #[cfg(feature = "program")]

@@ -9,5 +9,6 @@ pub(crate) mod frame;
 pub(crate) mod journal;
 pub(crate) mod outcomes;
 pub(crate) mod pack;
+#[cfg(feature = "directory")]
 pub(crate) mod restore;
 pub(crate) mod stored_batch;
