@@ -20,8 +20,9 @@ use rustix::io::Errno;
 use super::log_queue::{LogQueue, Priority};
 use crate::text::printable::Escaping;
 
-/// The size of the buffer of [`stdout`].
-pub(crate) const STDOUT_BUFFER_BYTES: usize = 64 << 10;
+/// The size of the buffer of [`stdout`]. `read` writes this much and the rest of a record, which should fit into the
+/// 64 KiB of a pipe. A longer write always has to wait for the pipe's reader.
+pub(crate) const STDOUT_BUFFER_BYTES: usize = 60 << 10;
 
 /// The queue of standard error, if this process is a server.
 static QUEUE: OnceLock<LogQueue> = OnceLock::new();
