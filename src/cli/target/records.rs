@@ -61,6 +61,8 @@ pub(crate) struct Resolved {
     pub(crate) stable_offset: Offset,
     /// Why that isn't the end of the log.
     pub(crate) stop: Option<ReadStop>,
+    /// The offsets that a standalone log has lost before its oldest segment.
+    pub(crate) lost_start: Option<Range<Offset>>,
 }
 
 impl Target {
@@ -96,14 +98,20 @@ impl Target {
                     SpanEnd::Search => reader.first_readable(),
                 };
                 let range = resolve_in_directory(spec, span_end, &reader, start, now_us)?;
-                Resolved { range, stable_offset: reader.stable_offset(), stop: reader.stop() }
+                Resolved {
+                    range,
+                    stable_offset: reader.stable_offset(),
+                    stop: reader.stop(),
+                    lost_start: reader.lost_start()?,
+                }
             }
             #[cfg(feature = "program")]
             Target::Server(server) => {
                 let status = server.call(server.of(log).info(&spec.times(now_us)))?;
                 let gaps = server.gaps_for(spec, &log.name)?;
                 let range = resolve_on_server(spec, span_end, &status, &gaps, now_us)?;
-                Resolved { range, stable_offset: status.next, stop: status.stop() }
+                let lost_start = status.first_lost.map(|first| first..status.lowest);
+                Resolved { range, stable_offset: status.next, stop: status.stop(), lost_start }
             }
         })
     }

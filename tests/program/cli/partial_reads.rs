@@ -152,6 +152,29 @@ fn a_search_fails_if_it_would_have_looked_at_a_lost_first_segment() {
 }
 
 #[test]
+fn matches_in_another_partition_do_not_hide_a_lost_first_segment() {
+    let place = Place::new();
+    place.run("topics create t --partitions 2 --segment-bytes 1KiB").success();
+    let append = |partition: u32, value: &str| {
+        let words = format!("append --topic t --partition {partition}");
+        place.run_with(&words, format!("{value:1000}\n").as_bytes()).success();
+    };
+    append(0, "old match");
+    append(1, "lost match");
+    append(1, "other");
+    let mut folders = place.log().join("logs").read_dir().expect("a folder").flatten();
+    let second = folders.find(|it| it.file_name().to_string_lossy().starts_with("t~1@"));
+    for file in ["0.store", "0.index"] {
+        std::fs::remove_file(second.as_ref().expect("its folder").path().join(file)).expect("gone");
+    }
+    let search = || place.run("read --topic t --format %o --grep match --tail 1");
+    assert_incomplete(search(), "0\n", "t~1 has lost offset 0");
+
+    append(0, "new match");
+    assert_eq!(search().success(), "1\n");
+}
+
+#[test]
 fn a_gap_does_not_hide_a_lost_first_segment_from_a_search() {
     let place = Place::new();
     place.run_with("append", b"lost\n").success();

@@ -44,8 +44,8 @@ pub(super) struct MergedPartition {
     pub(super) limit: Option<Offset>,
     /// Why the log can't be read up to its end.
     pub(super) stop: Option<ReadStop>,
-    /// Whether a list has shown that the log has no damage.
-    pub(super) is_known_intact: bool,
+    /// The offsets that a search would have begun with, if the log hadn't lost its first segments.
+    pub(super) lost_start: Option<Range<Offset>>,
     /// For `--follow`: the tag of the record before the end of `unread`, if that is known.
     pub(super) last_tag: Option<u64>,
     /// The first offset that was searched, and not yet checked for encoded records.
@@ -78,7 +78,7 @@ impl MergedPartition {
             log,
             limit: None,
             stop: None,
-            is_known_intact: false,
+            lost_start: None,
             last_tag: None,
             searched_from: unread.start,
             surroundings: source

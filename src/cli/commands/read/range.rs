@@ -23,7 +23,7 @@ pub(super) fn of_log(
 ) -> Result<MergedPartition, Failure> {
     let args = source.args;
     let resolved = source.target.resolve_as(&log, spec, args.span_end(), now_us());
-    let Resolved { range, stable_offset, stop } = resolved.map_err(|failure| {
+    let Resolved { range, stable_offset, stop, lost_start } = resolved.map_err(|failure| {
         source.in_log(&log, if args.commits() { failure } else { advise(failure) })
     })?;
 
@@ -35,6 +35,12 @@ pub(super) fn of_log(
     partition.limit = range.to.filter(is_final);
     partition.unread.end = partition.end_at(stable_offset);
     partition.stop = stop;
+    if let Some(lost) = lost_start
+        && reports_lost_start(source)
+        && selects(source, &partition, spec, &lost)?
+    {
+        partition.lost_start = Some(lost);
+    }
     Ok(partition)
 }
 
@@ -46,39 +52,43 @@ pub(super) fn of_summary(
     follows: bool,
 ) -> Result<MergedPartition, Failure> {
     let Range { start, end } = source.target.offsets(log)?;
+    let may_have_loss = log.problem.is_some() && reports_lost_start(source);
+    if may_have_loss || matches!(spec, OffsetSpec::Times { .. }) {
+        return of_log(source, entry_of(log), spec, follows);
+    }
     let start = match spec {
-        OffsetSpec::Times { .. } => return of_log(source, entry_of(log), spec, follows),
         OffsetSpec::End => end,
         OffsetSpec::Newest(n_records) => log.gaps.go_back(end, n_records).max(start),
         _ => start,
     };
     let mut partition = MergedPartition::new(source, entry_of(log), start..end);
     partition.stop = source.target.stop(log);
-    partition.is_known_intact = log.problem.is_none();
     Ok(partition)
 }
 
-/// The offsets that a log has lost before its oldest segment, if `spec` would have selected some of them.
-pub(super) fn lost_start(
+/// Whether the read is a search that has to fail if a log has lost records that it asks for.
+fn reports_lost_start(ReadSource { args, .. }: &ReadSource<'_>) -> bool {
+    args.filter.is_search() && !args.commits() && args.count != Some(0)
+}
+
+/// Whether `spec` would have selected some of the offsets that a log has `lost` before its oldest segment.
+fn selects(
     source: &ReadSource<'_>,
     partition: &MergedPartition,
     spec: OffsetSpec,
-) -> Option<Range<Offset>> {
+    lost: &Range<Offset>,
+) -> Result<bool, Failure> {
     let n_wanted = match spec {
-        _ if partition.is_known_intact => return None,
         OffsetSpec::End | OffsetSpec::From(_) | OffsetSpec::Range { from: Some(_), .. } => {
-            return None;
+            return Ok(false);
         }
         OffsetSpec::Newest(n_records) => n_records,
         OffsetSpec::Start | OffsetSpec::Range { .. } | OffsetSpec::Times { .. } => u64::MAX,
     };
-    // Reading reports whatever else is wrong with the log.
-    let bounds = source.target.bounds(&partition.log, Offset(0)).ok()?;
-    let lost = bounds.first_lost?..bounds.offsets.start;
-    let gaps = source.target.summary(&partition.log).ok()?.gaps;
+    let gaps = source.target.summary(&partition.log)?.gaps;
     let begins_at_start = partition.unread.start <= gaps.skip(lost.end);
     let wants_more = gaps.n_records(partition.unread.clone()) < n_wanted;
-    (!lost.is_empty() && begins_at_start && wants_more).then_some(lost)
+    Ok(!lost.is_empty() && begins_at_start && wants_more)
 }
 
 /// Adds a hint with values of `--offset` that work.

@@ -105,7 +105,6 @@ impl<'a> RecordReader<'a> {
         follows: bool,
     ) -> anyhow::Result<RecordReader<'a>> {
         let args = source.args;
-        let lost = describe_lost_starts(source, &partitions, spec);
         let mut first_wanted = MergePlace::default();
         if let OffsetSpec::Newest(n_records) = spec
             && partitions.len() > 1
@@ -118,9 +117,7 @@ impl<'a> RecordReader<'a> {
             let first_match = range::keep_last_matches(source, &mut partitions, n_matches)?;
             first_wanted = first_wanted.max(first_match);
         }
-        if first_wanted == MergePlace::default() && !lost.is_empty() {
-            source.miss(lost.join("; "), "`proglog verify` says what to do about a lost segment");
-        }
+        check_lost_starts(source, &partitions, first_wanted)?;
 
         // A list has only the logs that the caller may see. Reading reports whatever is wrong with the target.
         let encoded = args.decoding.encoded_records(
@@ -493,20 +490,34 @@ fn if_removed(failure: Failure) -> Failure {
 
 // Finds the records at which a search can't look: those that are lost, only in a bucket, or in need of `--decode`.
 
-/// Names the records that a search would have looked at, if their logs hadn't lost their first segments.
-fn describe_lost_starts(
+/// Reports the lost first segments that a search needs. No record before `first_wanted` is asked for.
+fn check_lost_starts(
     source: &ReadSource<'_>,
     partitions: &[MergedPartition],
-    spec: OffsetSpec,
-) -> Vec<String> {
-    let args = source.args;
-    if !args.filter.is_search() || args.commits() || args.count == Some(0) {
-        return Vec::new();
+    first_wanted: MergePlace,
+) -> Result<(), Failure> {
+    let mut losses = Vec::new();
+    for (index, MergedPartition { log, lost_start, unread, .. }) in partitions.iter().enumerate() {
+        let Some(lost) = lost_start else { continue };
+        // Only the oldest record that is left tells how old the lost ones were.
+        let mut oldest = MergePlace::LAST;
+        let offsets = lost.end..unread.end;
+        if !offsets.is_empty() {
+            let request = ScanRequest { offsets, filter: None, skips_corrupt: true, max_bytes: 0 };
+            source.scan(log, &request, &mut |record| {
+                let time_us = record.timestamp_us.unwrap_or(0);
+                oldest = oldest.min(MergePlace { time_us, index, offset: record.offset });
+                false
+            })?;
+        }
+        if oldest > first_wanted {
+            losses.push(format!("{} has lost {}", log.name, offset_range(lost)));
+        }
     }
-    Vec::from_iter(partitions.iter().filter_map(|partition| {
-        let offsets = offset_range(&range::lost_start(source, partition, spec)?);
-        Some(format!("{} has lost {offsets}", partition.log.name))
-    }))
+    if !losses.is_empty() {
+        source.miss(losses.join("; "), "`proglog verify` says what to do about a lost segment");
+    }
+    Ok(())
 }
 
 /// Reports evicted records that a read of a directory would leave out silently. `logs` is the directory's catalog, and
