@@ -20,8 +20,8 @@ use rustix::io::Errno;
 use super::log_queue::{LogQueue, Priority};
 use crate::text::printable::Escaping;
 
-/// The size of the buffer of [`stdout`]. `read` writes this much and the rest of a record, which should fit into the
-/// 64 KiB of a pipe. A longer write always has to wait for the pipe's reader.
+/// The size of the buffer of [`stdout`]. `read` writes once it has this much, so a write is up to one record longer.
+/// It should still fit into the 64 KiB of a pipe, since a longer write always has to wait for the pipe's reader.
 pub(crate) const STDOUT_BUFFER_BYTES: usize = 60 << 10;
 
 /// The queue of standard error, if this process is a server.

@@ -58,6 +58,9 @@ pub(crate) struct RemovalPlan<'a> {
     pub(crate) before: Offset,
     /// The first offset on the disk afterwards.
     pub(crate) first_local: Offset,
+    /// Whether it stops before records that were to go. A gap that stays doesn't count.
+    #[cfg_attr(not(feature = "program"), allow(dead_code, reason = "only a server asks"))]
+    pub(crate) stops_early: bool,
     /// The offset of a holding cursor that keeps the removal from going further.
     pub(crate) held_from: Option<Offset>,
     /// The offset of a holding cursor that loses unread records, because it is too far behind.
@@ -86,11 +89,12 @@ impl<'a> RemovalFacts<'a, '_> {
         let stable = requested.min(self.stable_offset);
         let hold = if is_eviction { None } else { entry.hold() };
         let mut unheld = held_before(self.segments, stable, hold, self.hold_bytes);
+        let gaps = SegmentInfo::gaps_in(self.segments);
         let held_from = if unheld < stable { hold } else { None };
         if matches!(kind, RemovalKind::Retention | RemovalKind::Truncation) {
             // A gap stays with the records after it. Otherwise a consumer or a backup that has got up to the gap would
             // seem to have missed records.
-            unheld = SegmentInfo::gaps_in(self.segments).skip_back(unheld);
+            unheld = gaps.skip_back(unheld);
         }
         let unheld_end = self.end_of_segments(unheld);
 
@@ -128,6 +132,7 @@ impl<'a> RemovalFacts<'a, '_> {
             eviction,
             before,
             first_local,
+            stops_early: before < gaps.skip_back(requested),
             held_from,
             overtaken_hold: hold.filter(|hold| unheld_end.is_some_and(|end| end > *hold)),
         })

@@ -252,7 +252,7 @@ impl LogReader {
         range: std::ops::Range<Offset>,
         form: FrameForm,
     ) -> Result<Frames, LogError> {
-        Frames::read_with_blocks(&self.view, range, form)
+        Frames::read_locally(&self.view, range, form)
     }
 
     /// What each segment counts towards a size limit.

@@ -5,11 +5,14 @@
 //! them ended after one entry of the WAL. When the node starts, it cuts each log back to the checkpoint, and applies
 //! the later entries again.
 //!
+//! This file opens and closes the logs, notices lost files, and computes the fingerprints that nodes compare.
+//!
 //! - `round`, `compressed_round`, `wal_entry`: the commands, and how the WAL holds them
-//! - `applied_log`, `apply`: one log, opening and closing it, and the applier
-//! - `cut_back`: checkpoints, purging the WAL, and cutting a log back
+//! - `applied_log`: one log of the node
+//! - `apply`: the applier, its checkpoints and the purging of the WAL, producer tables, and outcomes of transactions
+//! - `cut_back`: cutting a log back to a checkpoint
 //! - `lost_dirs`: whether the missing directory of a log may be created, and the log repaired
-//! - `claim`: opening a damaged log, and the segments that peers have to confirm
+//! - `claim`: the segments that peers have to confirm
 //! - `maintenance`, `log_copy`: repairs with the help of peers, the scrub, packing, and catching up from a snapshot
 //! - `config`, `open`: creating and starting a node, and operations on a stopped one
 //!

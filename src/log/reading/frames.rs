@@ -107,7 +107,7 @@ impl Frames {
     }
 
     /// Like [`Frames::read`], for use in this process. Fills in [`Frames::blocks`].
-    pub(in crate::log) fn read_with_blocks(
+    pub(in crate::log) fn read_locally(
         view: &Arc<View>,
         range: Range<Offset>,
         form: FrameForm,
@@ -303,8 +303,8 @@ impl Frames {
     }
 }
 
-/// Whether a read of frames ends after `n_bytes`, just before the offset `next`. It ends with a compressed block that
-/// is to be copied whole, if `block_end` isn't 0. Otherwise it tries to end with a batch.
+/// Whether a read of frames ends after `n_bytes`, just before the offset `next`. `block_end` is the end of a compressed
+/// block that has to be copied whole, or 0. Outside of such a block, a read tries to end with a batch.
 fn is_full(n_bytes: usize, next: Offset, block_end: Offset, has_more: bool) -> bool {
     let awaits_batch = has_more && block_end == Offset(0);
     n_bytes >= READ_BYTES * if awaits_batch { 4 } else { 1 } && next >= block_end

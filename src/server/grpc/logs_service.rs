@@ -30,7 +30,7 @@ impl LogService {
         Ok((target::log_name(&self.admission, name)?, target::log_id(id)?))
     }
 
-    /// Like [`LogService::named`], but a caller that doesn't meet `need` is denied whatever else its message has.
+    /// Like [`LogService::named`], but a caller that doesn't meet `need` is denied before the id is parsed.
     fn named_for<T>(
         &self,
         request: &Request<T>,

@@ -1,4 +1,5 @@
-//! Brings committed entries into a node's logs, and makes their results durable with checkpoints.
+//! Brings committed entries into a node's logs, and makes their results durable with checkpoints. Those results include
+//! the producer tables and the outcomes of transactions.
 //!
 //! The applier: executes committed entries. It checks no limit and reads no clock, because the leader has made all such
 //! decisions, and every node has to reach the same state.

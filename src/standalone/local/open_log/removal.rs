@@ -25,8 +25,7 @@ impl OpenLog {
         let plan = self.facts(&entry, &segments).plan(kind, offset)?;
         plan.warn_if_unread();
         // A log that is held from its start isn't opened.
-        let is_held = plan.before < SegmentInfo::gaps_in(&segments).skip_back(offset);
-        if is_held && plan.before <= self.first_retained(OpenLog::first_local(self)) {
+        if plan.stops_early && plan.before <= self.first_retained(OpenLog::first_local(self)) {
             return Ok(plan.old_start);
         }
         self.remove_segments(&plan)?;
