@@ -2,11 +2,10 @@
 
 use std::fmt;
 
-use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
-use super::collectors::{Probe, counter, family, gauge};
+use super::collectors::{counter, family, gauge};
 
 /// A server's use of its bucket at one moment.
 #[derive(Debug, Default)]
@@ -35,39 +34,28 @@ pub(crate) struct WriterStats {
     pub(crate) is_fenced: bool,
 }
 
-pub(super) struct BucketCollector(pub(super) Probe<BucketStats>);
-
-impl fmt::Debug for BucketCollector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("BucketCollector")
-    }
-}
-
-impl Collector for BucketCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let BucketStats { requests, writer, n_problems } = (self.0)();
+impl BucketStats {
+    pub(super) fn encode(self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let BucketStats { requests, writer, n_problems } = self;
         if writer.is_some() || n_problems > 0 {
             let help = "Problems that `proglog bucket status` lists. After an unconfirmed change of `--bucket`, every \
                 node has this metric, even without a bucket";
-            gauge(&mut encoder, "proglog_bucket_problems", help, n_problems as f64)?;
+            gauge(encoder, "proglog_bucket_problems", help, n_problems as f64)?;
         }
 
         let Some(BucketRequests { by_method, n_failed }) = requests else { return Ok(()) };
-        let n_requests = Vec::from_iter(
-            by_method.into_iter().map(|(method, count)| (vec![("method", method)], count)),
-        );
-        let series = n_requests.iter().map(|(labels, count)| (labels, *count));
+        let series = by_method.into_iter().map(|(method, count)| (vec![("method", method)], count));
         let help = "Requests to the bucket: `get`, `put`, `list` or `delete`. Retries and the further pages of a \
             listing don't count, so the bill may show a few more";
-        family(&mut encoder, ("proglog_bucket_requests", help), series, MetricType::Counter)?;
+        family(encoder, ("proglog_bucket_requests", help), series, MetricType::Counter)?;
         let help = "Requests to the bucket that have failed after their retries";
-        counter(&mut encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
+        counter(encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
 
         let Some(writer) = writer else { return Ok(()) };
         let help = "The age of the backup, if anything is known to have changed since; otherwise 0. `+Inf` while it \
             is unknown, as in the first moments after a start or a failover";
         let age = writer.age_seconds.map_or(f64::INFINITY, |seconds| seconds as f64);
-        gauge(&mut encoder, "proglog_bucket_age_seconds", help, age)?;
+        gauge(encoder, "proglog_bucket_age_seconds", help, age)?;
         let gauges = [
             (
                 "proglog_bucket_waiting_bytes",
@@ -87,6 +75,6 @@ impl Collector for BucketCollector {
         ];
         gauges
             .into_iter()
-            .try_for_each(|(name, help, value)| gauge(&mut encoder, name, help, value as f64))
+            .try_for_each(|(name, help, value)| gauge(encoder, name, help, value as f64))
     }
 }

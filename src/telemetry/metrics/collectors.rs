@@ -1,7 +1,7 @@
 //! Collectors: metrics whose values other layers know. They are read at each scrape.
 
+use std::borrow::Borrow;
 use std::fmt::{self, Debug, Formatter};
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder, NoLabelSet};
@@ -28,49 +28,21 @@ pub struct LogFigures {
     pub is_writable: bool,
 }
 
-pub(super) struct DenialCollector {
-    pub(super) denied: Probe<u64>,
-    pub(super) unauthenticated: Probe<u64>,
-}
+/// A collector that calls a function at each scrape.
+pub(super) struct FnCollector<F>(pub(super) F);
 
-impl Collector for DenialCollector {
+impl<F> Collector for FnCollector<F>
+where
+    F: Fn(&mut DescriptorEncoder<'_>) -> fmt::Result + Send + Sync + 'static,
+{
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        counter(
-            &mut encoder,
-            "proglog_denied",
-            "Requests that the ACL has denied; absent without an ACL",
-            (self.denied)() as f64,
-        )?;
-        counter(
-            &mut encoder,
-            "proglog_unauthenticated",
-            "Requests rejected for lack of valid credentials; absent without authentication",
-            (self.unauthenticated)() as f64,
-        )
+        (self.0)(&mut encoder)
     }
 }
 
-#[derive(Debug)]
-pub(super) struct DroppedLinesCollector(pub(super) fn() -> u64);
-
-impl Collector for DroppedLinesCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let help = "Lines of the server's log that were dropped, since standard error wasn't read fast enough";
-        counter(&mut encoder, "proglog_dropped_log_lines", help, self.0() as f64)
-    }
-}
-
-pub(super) struct CertificateCollector {
-    pub(super) name: &'static str,
-    pub(super) help: &'static str,
-    pub(super) expires: Probe<Option<SystemTime>>,
-}
-
-impl Collector for CertificateCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(expires) = (self.expires)() else { return Ok(()) };
-        let since_epoch = expires.duration_since(UNIX_EPOCH).unwrap_or_default();
-        gauge(&mut encoder, self.name, self.help, since_epoch.as_secs_f64())
+impl<F> Debug for FnCollector<F> {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        f.write_str("FnCollector")
     }
 }
 
@@ -99,25 +71,13 @@ pub(super) fn counter(
     ConstCounter::new(value).encode(encoder)
 }
 
-macro_rules! debug_by_name {
-    ($($collector:ident),*) => {$(
-        impl Debug for $collector {
-            fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-                f.write_str(stringify!($collector))
-            }
-        }
-    )*};
-}
-
-debug_by_name!(DenialCollector, CertificateCollector);
-
 pub(super) type Labels<'a> = Vec<(&'static str, &'a str)>;
 
 /// Writes a family, unless it has no series.
-pub(super) fn family<'a>(
+pub(super) fn family<'a, L: Borrow<Labels<'a>>>(
     encoder: &mut DescriptorEncoder<'_>,
     (name, help): (&str, &str),
-    series: impl Iterator<Item = (&'a Labels<'a>, u64)>,
+    series: impl Iterator<Item = (L, u64)>,
     kind: MetricType,
 ) -> fmt::Result {
     let mut series = series.peekable();
@@ -130,9 +90,12 @@ pub(super) fn family<'a>(
         MetricType::Counter => encoder.encode_counter::<NoLabelSet, _, u64>(&value, None),
         _ => encoder.encode_gauge(&(value as f64)),
     };
-    series.try_for_each(|(labels, value)| match labels.is_empty() {
-        true => write(&mut encoder, value),
-        false => write(&mut encoder.encode_family(labels)?, value),
+    series.try_for_each(|(labels, value)| {
+        let labels: &Labels<'a> = labels.borrow();
+        match labels.is_empty() {
+            true => write(&mut encoder, value),
+            false => write(&mut encoder.encode_family(labels)?, value),
+        }
     })
 }
 

@@ -4,11 +4,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
-use super::collectors::{Probe, counter, family, gauge};
+use super::collectors::{counter, family, gauge};
 
 #[derive(Debug, Default)]
 pub(crate) struct HealthStats {
@@ -28,6 +27,33 @@ pub(crate) struct HealthStats {
 }
 
 impl HealthStats {
+    pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        self.encode_gauges(encoder)?;
+        counter(
+            encoder,
+            "proglog_scrub_read_bytes",
+            "Bytes that the scrub has read",
+            self.n_scrubbed_bytes as f64,
+        )?;
+        counter(
+            encoder,
+            "proglog_repaired_segments",
+            "Damaged segments that this node has repaired",
+            self.n_repaired_segments as f64,
+        )?;
+
+        let labels = self.damage.iter().map(|it| {
+            vec![
+                ("log", it.log.as_str()),
+                ("file", it.file.as_str()),
+                ("offsets", it.offsets.as_str()),
+            ]
+        });
+        let described =
+            ("proglog_damage", "1 for each of the first 100 files that are known to be damaged");
+        family(encoder, described, labels.map(|labels| (labels, 1)), MetricType::Gauge)
+    }
+
     fn encode_gauges(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         for (name, help, value) in [
             (
@@ -90,43 +116,4 @@ pub(crate) struct DamageStats {
     pub(crate) log: String,
     pub(crate) file: String,
     pub(crate) offsets: String,
-}
-
-pub(super) struct HealthCollector(pub(super) Probe<HealthStats>);
-
-impl fmt::Debug for HealthCollector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("HealthCollector")
-    }
-}
-
-impl Collector for HealthCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let stats = self.0();
-        stats.encode_gauges(&mut encoder)?;
-
-        counter(
-            &mut encoder,
-            "proglog_scrub_read_bytes",
-            "Bytes that the scrub has read",
-            stats.n_scrubbed_bytes as f64,
-        )?;
-        counter(
-            &mut encoder,
-            "proglog_repaired_segments",
-            "Damaged segments that this node has repaired",
-            stats.n_repaired_segments as f64,
-        )?;
-
-        let labels = Vec::from_iter(stats.damage.iter().map(|it| {
-            vec![
-                ("log", it.log.as_str()),
-                ("file", it.file.as_str()),
-                ("offsets", it.offsets.as_str()),
-            ]
-        }));
-        let described =
-            ("proglog_damage", "1 for each of the first 100 files that are known to be damaged");
-        family(&mut encoder, described, labels.iter().map(|labels| (labels, 1)), MetricType::Gauge)
-    }
 }

@@ -284,9 +284,7 @@ fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Re
 }
 
 fn encode_restores(encoder: &mut DescriptorEncoder<'_>, restores: &[(String, u64)]) -> fmt::Result {
-    let labels = restores.iter().map(|(topic, _)| vec![("topic", &**topic)]);
-    let labels: Vec<Labels<'_>> = labels.collect();
-    let series = labels.iter().zip(restores.iter().map(|(_, n_bytes)| *n_bytes));
+    let series = restores.iter().map(|(topic, n_bytes)| (vec![("topic", &**topic)], *n_bytes));
     let help = "The size of a topic that is hidden until `topics restore` has finished. If that command no longer \
         runs, repeat it, or free the space with its flag `--cancel`";
     family(encoder, ("proglog_unfinished_restore_bytes", help), series, MetricType::Gauge)
@@ -294,9 +292,8 @@ fn encode_restores(encoder: &mut DescriptorEncoder<'_>, restores: &[(String, u64
 
 fn encode_transactions(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
     set.transactions.iter().try_for_each(|transactions| transactions.encode(encoder))?;
-    let logs = set.logs.iter().filter_map(|log| Some((vec![("log", &*log.name)], log.n_unstable?)));
-    let logs = Vec::from_iter(logs);
-    let series = logs.iter().map(|(labels, n_records)| (labels, *n_records));
+    let series =
+        set.logs.iter().filter_map(|log| Some((vec![("log", &*log.name)], log.n_unstable?)));
     let help = "Records from the stable offset to the end, which can't be read until a transaction ends. A log has \
         this series only once it has been in a transaction";
     family(encoder, ("proglog_unstable_records", help), series, MetricType::Gauge)
@@ -311,8 +308,7 @@ fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> 
         family(encoder, (name, help), series, MetricType::Gauge)?;
     }
     let members = groups.iter().map(|it| (vec![("group", &*it.group)], it.n_members));
-    let members = BTreeMap::from_iter(members);
-    let series = members.iter().map(|(labels, n_members)| (labels, *n_members));
+    let series = BTreeMap::from_iter(members).into_iter();
     family(
         encoder,
         ("proglog_group_members", "Members of a consumer group"),

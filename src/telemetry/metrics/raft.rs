@@ -3,12 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 
-use super::collectors::{Probe, counter, gauge};
+use super::collectors::{counter, gauge};
 
 /// A node's Raft status at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -53,52 +52,42 @@ pub struct LagFigures {
     pub store_bytes: u64,
 }
 
-pub(super) struct RaftCollector(pub(super) Probe<Option<RaftFigures>>);
-
-impl fmt::Debug for RaftCollector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("RaftCollector")
-    }
-}
-
-impl Collector for RaftCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let Some(stats) = (self.0)() else { return Ok(()) };
-
-        let mut put = |name, help, value| gauge(&mut encoder, name, help, value as f64);
+impl RaftFigures {
+    pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let mut put = |name, help, value| gauge(encoder, name, help, value as f64);
         put(
             "proglog_raft_is_leader",
             "1 if this node is the leader and hasn't lost its quorum",
-            u64::from(stats.is_leader),
+            u64::from(self.is_leader),
         )?;
-        put("proglog_raft_term", "Raft term, which rises with each election", stats.term)?;
+        put("proglog_raft_term", "Raft term, which rises with each election", self.term)?;
         put(
             "proglog_raft_commit_offset",
             "The offset after the last record of the default log that this node has applied",
-            stats.commit_offset,
+            self.commit_offset,
         )?;
         put(
             "proglog_raft_proposals_pending_bytes",
             "Bytes of values, keys and headers that await a quorum, on the leader",
-            stats.proposals_pending_bytes,
+            self.proposals_pending_bytes,
         )?;
         put(
             "proglog_raft_quorum_reachable",
             "1 if this node has reached a quorum within the last 5 s",
-            u64::from(stats.is_quorum_reachable),
+            u64::from(self.is_quorum_reachable),
         )?;
 
         counter(
-            &mut encoder,
+            encoder,
             "proglog_raft_leader_changes",
             "Leader changes that this node has seen, including re-elections of the same leader",
-            stats.n_leader_changes as f64,
+            self.n_leader_changes as f64,
         )?;
 
         let help = "Nodes that have diverged: they have executed something other than this node or the quorum";
-        gauge(&mut encoder, "proglog_raft_diverged_nodes", help, stats.n_diverged as f64)?;
+        gauge(encoder, "proglog_raft_diverged_nodes", help, self.n_diverged as f64)?;
 
-        encode_peers(&mut encoder, &stats.peers)
+        encode_peers(encoder, &self.peers)
     }
 }
 

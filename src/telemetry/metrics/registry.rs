@@ -1,28 +1,28 @@
 //! All metrics of one server: those that are counted as events happen, and those that are read at each scrape.
 
 use std::sync::Arc;
-use std::thread;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{fmt, thread};
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::text;
+use prometheus_client::encoding::{DescriptorEncoder, text};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
-use super::bucket::{BucketCollector, BucketStats};
-use super::collectors::{CertificateCollector, DenialCollector, DroppedLinesCollector, LogFigures};
-use super::disk::{DiskCollector, DiskFigures};
+use super::bucket::BucketStats;
+use super::collectors::{FnCollector, LogFigures, counter, gauge};
+use super::disk::DiskFigures;
 use super::exposition::{ExpositionFormat, families};
-use super::health::{HealthCollector, HealthStats};
+use super::health::HealthStats;
 use super::log::LogMetrics;
 use super::log_set::{LogCollector, LogProbes, LogSetStats};
 use super::process::ProcessCollector;
-use super::raft::{RaftCollector, RaftFigures};
+use super::raft::RaftFigures;
 use super::requests::RequestMetrics;
-use super::schema_registry::{RegistryCollector, RegistryStats};
+use super::schema_registry::RegistryStats;
 use crate::locks::Mutex;
 
 /// How long a scrape waits for the metrics of the disk and the logs. Prometheus gives up after 10 s by default.
@@ -110,17 +110,17 @@ impl Metrics {
 
     /// Exports a file system's statistics while there are any.
     pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
-        self.disk.collect(DiskCollector(Box::new(stats)));
+        self.disk.watch(move |encoder| stats().map_or(Ok(()), |stats| stats.encode(encoder)));
     }
 
     /// Exports the statistics of a server's bucket.
     pub(crate) fn watch_bucket(&self, stats: impl Fn() -> BucketStats + Send + Sync + 'static) {
-        self.collect(BucketCollector(Box::new(stats)));
+        self.in_memory.watch(move |encoder| stats().encode(encoder));
     }
 
     /// Exports a node's Raft status while it belongs to a cluster.
     pub fn watch_raft(&self, stats: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
-        self.collect(RaftCollector(Box::new(stats)));
+        self.in_memory.watch(move |encoder| stats().map_or(Ok(()), |stats| stats.encode(encoder)));
     }
 
     /// Exports the numbers of unauthorized and unauthenticated requests.
@@ -129,8 +129,13 @@ impl Metrics {
         denied: impl Fn() -> u64 + Send + Sync + 'static,
         unauthenticated: impl Fn() -> u64 + Send + Sync + 'static,
     ) {
-        let denied = Box::new(denied);
-        self.collect(DenialCollector { denied, unauthenticated: Box::new(unauthenticated) });
+        self.in_memory.watch(move |encoder| {
+            let help = "Requests that the ACL has denied; absent without an ACL";
+            counter(encoder, "proglog_denied", help, denied() as f64)?;
+            let help =
+                "Requests rejected for lack of valid credentials; absent without authentication";
+            counter(encoder, "proglog_unauthenticated", help, unauthenticated() as f64)
+        });
     }
 
     /// Exports the expiry of the server's current certificate.
@@ -138,11 +143,8 @@ impl Metrics {
         &self,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
     ) {
-        self.collect(CertificateCollector {
-            name: "proglog_tls_cert_expiry_seconds",
-            help: "The earliest expiry in the server's certificate chain, in seconds since 1970; absent without TLS",
-            expires: Box::new(expires),
-        });
+        let help = "The earliest expiry in the server's certificate chain, in seconds since 1970; absent without TLS";
+        self.watch_expiry("proglog_tls_cert_expiry_seconds", help, expires);
     }
 
     /// Exports the expiry of the node's current peer certificate.
@@ -150,22 +152,22 @@ impl Metrics {
         &self,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
     ) {
-        self.collect(CertificateCollector {
-            name: "proglog_peer_tls_cert_expiry_seconds",
-            help: "The earliest expiry in the node's certificate chain for peers, in seconds since 1970; absent \
-                   without `--peer-tls-cert`",
-            expires: Box::new(expires),
-        });
+        let help = "The earliest expiry in the node's certificate chain for peers, in seconds since 1970; absent \
+                   without `--peer-tls-cert`";
+        self.watch_expiry("proglog_peer_tls_cert_expiry_seconds", help, expires);
     }
 
     /// Exports how many lines of the server's log were dropped.
     pub(crate) fn watch_dropped_lines(&self, n_lines: fn() -> u64) {
-        self.collect(DroppedLinesCollector(n_lines));
+        let help = "Lines of the server's log that were dropped, since standard error wasn't read fast enough";
+        self.in_memory.watch(move |encoder| {
+            counter(encoder, "proglog_dropped_log_lines", help, n_lines() as f64)
+        });
     }
 
     /// Exports what a server knows about its own health.
     pub(crate) fn watch_health(&self, stats: impl Fn() -> HealthStats + Send + Sync + 'static) {
-        self.collect(HealthCollector(Box::new(stats)));
+        self.in_memory.watch(move |encoder| stats().encode(encoder));
     }
 
     /// Exports the statistics of the schema registry while there are any.
@@ -173,11 +175,20 @@ impl Metrics {
         &self,
         stats: impl Fn() -> Option<RegistryStats> + Send + Sync + 'static,
     ) {
-        self.collect(RegistryCollector(Box::new(stats)));
+        self.in_memory.watch(move |encoder| stats().map_or(Ok(()), |stats| stats.encode(encoder)));
     }
 
-    fn collect(&self, collector: impl Collector) {
-        self.in_memory.collect(collector);
+    fn watch_expiry(
+        &self,
+        name: &'static str,
+        help: &'static str,
+        expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
+    ) {
+        self.in_memory.watch(move |encoder| {
+            let Some(expires) = expires() else { return Ok(()) };
+            let since_epoch = expires.duration_since(UNIX_EPOCH).unwrap_or_default();
+            gauge(encoder, name, help, since_epoch.as_secs_f64())
+        });
     }
 }
 
@@ -220,6 +231,14 @@ impl MetricsPart {
 
     pub(super) fn collect(&self, collector: impl Collector) {
         self.registry.lock().register_collector(Box::new(collector));
+    }
+
+    /// Has `encode` write its metrics at each scrape.
+    fn watch(
+        &self,
+        encode: impl Fn(&mut DescriptorEncoder<'_>) -> fmt::Result + Send + Sync + 'static,
+    ) {
+        self.collect(FnCollector(encode));
     }
 
     /// Writes the metrics as OpenMetrics, without the last line `# EOF`. May block.

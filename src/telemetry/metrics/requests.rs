@@ -1,11 +1,10 @@
 //! The metrics of connections and requests.
 
 use std::borrow::Cow;
-use std::fmt::{Error, Write};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, LabelValueEncoder};
+use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
@@ -34,12 +33,6 @@ impl Protocol {
             Protocol::Grpc => "grpc",
             Protocol::Kafka => "kafka",
         }
-    }
-}
-
-impl EncodeLabelValue for Protocol {
-    fn encode(&self, encoder: &mut LabelValueEncoder<'_>) -> Result<(), Error> {
-        encoder.write_str(self.as_str())
     }
 }
 
@@ -135,11 +128,9 @@ impl RequestMetrics {
             durations: Family::new_with_constructor(collectors::histogram),
             fetched: FetchMetrics::register(registry),
         };
-        for protocol in [Protocol::Http, Protocol::Grpc].map(Protocol::as_str) {
+        for protocol in [Protocol::Http, Protocol::Grpc] {
             // These series are shown from the start, with the value 0.
-            drop(metrics.connections.get_or_create_owned(&ProtocolLabels { protocol }));
-            drop(metrics.connections_delayed.get_or_create_owned(&ProtocolLabels { protocol }));
-            drop(metrics.connections_rejected.get_or_create_owned(&ProtocolLabels { protocol }));
+            drop(metrics.connections_of(protocol));
         }
 
         registry.register(

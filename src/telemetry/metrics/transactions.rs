@@ -52,8 +52,7 @@ impl TransactionStats {
         gauge(encoder, "proglog_open_transactions", "Open transactions", self.n_open as f64)?;
         let help = "The age of the oldest open transaction; 0 if none is open";
         gauge(encoder, "proglog_oldest_transaction_age_seconds", help, self.oldest_seconds)?;
-        let ended = Vec::from_iter(self.n_ended.iter().map(|(end, count)| (end.labels(), *count)));
-        let series = ended.iter().map(|(labels, count)| (labels, *count));
+        let series = self.n_ended.iter().map(|(end, count)| (end.labels(), *count));
         let help = "Transactions that this server was asked to end; add up the counters of all nodes. `outcome` is \
             `commit` or `abort`. `cause` is `producer`, `restart` (a producer with the same transactional id started), \
             `timeout` (it was open for longer than `transaction.timeout.ms`) or `operator` (`transactions abort`)";
