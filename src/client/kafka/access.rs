@@ -15,7 +15,7 @@ use crate::wire::kafka::acls::AclBinding;
 use crate::wire::kafka::error_code::{NOT_CONTROLLER, RESOURCE_NOT_FOUND, SECURITY_DISABLED};
 use crate::wire::kafka::queries::Query;
 use crate::wire::kafka::queries::acls::{CreateAcls, DeleteAcls, DescribeAcls};
-use crate::wire::kafka::queries::topics::DescribeBroker;
+use crate::wire::kafka::queries::topics::DescribeConfigs;
 use crate::wire::kafka::queries::users::{AlterUser, DescribeUsers};
 use crate::wire::kafka::users::{CredentialChange, SaltedPassword};
 
@@ -110,7 +110,7 @@ pub(super) async fn broker_settings(
         return Ok(None);
     }
     let attempts = layout.brokers.iter().map(|(&id, address)| async move {
-        let described = brokers.ask(address, &DescribeBroker { id }).await?.pop();
+        let described = brokers.ask(address, &DescribeConfigs::Broker(id)).await?.pop();
         described.ok_or_else(|| unavailable(format!("{address} doesn't describe itself")))
     });
     let described = first_success(attempts.collect()).await.map_err(|errors| {

@@ -262,7 +262,7 @@ pub(super) async fn settings(
 ) -> Result<Each<Vec<KafkaSetting>>, KafkaError> {
     let mut all = Vec::with_capacity(names.len());
     for topics in names.chunks(TOPICS_PER_REQUEST) {
-        let (_, described) = brokers.ask_any(&DescribeConfigs { topics }).await?;
+        let (_, described) = brokers.ask_any(&DescribeConfigs::Topics(topics)).await?;
         let find =
             |name: &String| described.iter().find(|it| it.topic == *name).ok_or_else(left_out);
         all.extend(topics.iter().map(|name| find(name).and_then(settings_of)));

@@ -65,16 +65,16 @@ impl BrokerConnection {
 
     /// Sends a request in the highest version that both sides have. After an error, the connection is unusable.
     pub(super) async fn ask<Q: Query>(&mut self, query: &Q) -> Result<Q::Response, KafkaError> {
-        let offered = self.versions.iter().find(|(key, _)| *key == Q::KEY);
+        let offered = self.versions.iter().find(|(key, _)| *key == Q::API.number());
         let version =
             offered.and_then(|(_, offered)| query.versions().rfind(|it| offered.contains(it)));
         let version = version.ok_or_else(|| {
-            let message = format!("{} offers no known version of {}", self.address, Q::NAME);
-            let hint = match ApiKey::from_number(Q::KEY) {
-                Some(ApiKey::DescribeAcls | ApiKey::CreateAcls) => {
+            let message = format!("{} offers no known version of {}", self.address, Q::API.name());
+            let hint = match Q::API {
+                ApiKey::DescribeAcls | ApiKey::CreateAcls => {
                     "name a broker of Kafka 2.1 or later, or a proglog that has --stored-access"
                 }
-                Some(ApiKey::DescribeUserScramCredentials | ApiKey::AlterUserScramCredentials) => {
+                ApiKey::DescribeUserScramCredentials | ApiKey::AlterUserScramCredentials => {
                     "name a broker of Kafka 2.7 or later, or a proglog that has --stored-access"
                 }
                 _ => "name a broker of Kafka 2.1 or later, and not a controller",
@@ -98,7 +98,7 @@ impl BrokerConnection {
             let message = format!(
                 "the response of {} to {} is malformed: {}",
                 self.address,
-                Q::NAME,
+                Q::API.name(),
                 reason.0
             );
             KafkaErrorKind::Protocol.because(message).hint(CHECK_PORT)

@@ -22,13 +22,9 @@ pub(crate) struct DescribedAcls {
 impl Query for DescribeAcls {
     type Response = DescribedAcls;
 
-    const KEY: i16 = ApiKey::DescribeAcls.number();
-    const NAME: &'static str = ApiKey::DescribeAcls.name();
-
+    const API: ApiKey = ApiKey::DescribeAcls;
     /// Version 0 has no prefixes.
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=3
-    }
+    const VERSIONS: RangeInclusive<i16> = 1..=3;
 
     fn encode(&self, out: &mut Writer) {
         out.i8(ANY).nullable_string(None).i8(ANY);
@@ -68,12 +64,8 @@ impl Query for CreateAcls<'_> {
     /// The error code and the message for each rule.
     type Response = Vec<(i16, String)>;
 
-    const KEY: i16 = ApiKey::CreateAcls.number();
-    const NAME: &'static str = ApiKey::CreateAcls.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=3
-    }
+    const API: ApiKey = ApiKey::CreateAcls;
+    const VERSIONS: RangeInclusive<i16> = 1..=3;
 
     fn encode(&self, out: &mut Writer) {
         out.array(self.rules, |out, rule| out.acl_pattern(rule).acl_entry(rule));
@@ -94,12 +86,8 @@ impl Query for DeleteAcls<'_> {
     /// The error code and the message for each rule.
     type Response = Vec<(i16, String)>;
 
-    const KEY: i16 = ApiKey::DeleteAcls.number();
-    const NAME: &'static str = ApiKey::DeleteAcls.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=3
-    }
+    const API: ApiKey = ApiKey::DeleteAcls;
+    const VERSIONS: RangeInclusive<i16> = 1..=3;
 
     fn encode(&self, out: &mut Writer) {
         out.array(self.rules, |out, rule| out.acl_pattern(rule).acl_entry(rule));

@@ -22,12 +22,8 @@ impl Query for ListGroups {
     /// The error code, and the groups that this broker coordinates.
     type Response = (i16, Vec<ListedGroup>);
 
-    const KEY: i16 = ApiKey::ListGroups.number();
-    const NAME: &'static str = ApiKey::ListGroups.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=5
-    }
+    const API: ApiKey = ApiKey::ListGroups;
+    const VERSIONS: RangeInclusive<i16> = 1..=5;
 
     fn encode(&self, out: &mut Writer) {
         out.since(4, |states| states.count(0)).since(5, |types| types.count(0));
@@ -63,12 +59,8 @@ pub(crate) struct Coordinator {
 impl Query for FindCoordinator<'_> {
     type Response = Coordinator;
 
-    const KEY: i16 = ApiKey::FindCoordinator.number();
-    const NAME: &'static str = ApiKey::FindCoordinator.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=2
-    }
+    const API: ApiKey = ApiKey::FindCoordinator;
+    const VERSIONS: RangeInclusive<i16> = 1..=2;
 
     fn encode(&self, out: &mut Writer) {
         const OF_GROUP: i8 = 0;
@@ -102,12 +94,8 @@ pub(crate) struct DescribeGroups<'a> {
 impl Query for DescribeGroups<'_> {
     type Response = DescribedGroup;
 
-    const KEY: i16 = ApiKey::DescribeGroups.number();
-    const NAME: &'static str = ApiKey::DescribeGroups.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=2
-    }
+    const API: ApiKey = ApiKey::DescribeGroups;
+    const VERSIONS: RangeInclusive<i16> = 1..=2;
 
     fn encode(&self, out: &mut Writer) {
         out.count(1).string(self.group);
@@ -138,12 +126,8 @@ pub(crate) struct ConsumerGroupDescribe<'a> {
 impl Query for ConsumerGroupDescribe<'_> {
     type Response = DescribedGroup;
 
-    const KEY: i16 = 69;
-    const NAME: &'static str = "ConsumerGroupDescribe";
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        0..=0
-    }
+    const API: ApiKey = ApiKey::ConsumerGroupDescribe;
+    const VERSIONS: RangeInclusive<i16> = 0..=0;
 
     fn encode(&self, out: &mut Writer) {
         let with_permissions = false;
@@ -195,12 +179,8 @@ impl Query for OffsetFetch<'_> {
     /// The offsets, and the group's error code.
     type Response = (Topics<FetchedOffset>, i16);
 
-    const KEY: i16 = ApiKey::OffsetFetch.number();
-    const NAME: &'static str = ApiKey::OffsetFetch.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        3..=5
-    }
+    const API: ApiKey = ApiKey::OffsetFetch;
+    const VERSIONS: RangeInclusive<i16> = 3..=5;
 
     fn encode(&self, out: &mut Writer) {
         out.string(self.group).null_array();

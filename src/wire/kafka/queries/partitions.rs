@@ -48,12 +48,8 @@ pub(crate) struct ListedOffset {
 impl Query for ListOffsets<'_> {
     type Response = Topics<ListedOffset>;
 
-    const KEY: i16 = ApiKey::ListOffsets.number();
-    const NAME: &'static str = ApiKey::ListOffsets.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        2..=5
-    }
+    const API: ApiKey = ApiKey::ListOffsets;
+    const VERSIONS: RangeInclusive<i16> = 2..=5;
 
     fn encode(&self, out: &mut Writer) {
         let time = if self.bound == Bound::LogStart { -2 } else { -1 };
@@ -140,13 +136,13 @@ impl Fetched {
 impl Query for Fetch<'_> {
     type Response = Fetched;
 
-    const KEY: i16 = ApiKey::Fetch.number();
-    const NAME: &'static str = ApiKey::Fetch.name();
+    const API: ApiKey = ApiKey::Fetch;
+    const VERSIONS: RangeInclusive<i16> = 5..=FETCH_BY_ID;
 
     /// With ids, the broker itself makes sure that no topic has been replaced.
     fn versions(&self) -> RangeInclusive<i16> {
         let has_ids = self.partitions.iter().all(|from| from.partition.topic_id.is_some());
-        5..=if has_ids { FETCH_BY_ID } else { FETCH_BY_ID - 1 }
+        if has_ids { Self::VERSIONS } else { *Self::VERSIONS.start()..=FETCH_BY_ID - 1 }
     }
 
     fn encode(&self, out: &mut Writer) {

@@ -12,16 +12,14 @@ use super::super::writer::Writer;
 pub(crate) trait Query: Sync {
     type Response;
 
-    const KEY: i16;
-    const NAME: &'static str;
-
-    fn is_flexible(version: i16) -> bool {
-        // Of the APIs that proglog doesn't serve, only recent ones are used, and those are always flexible.
-        ApiKey::from_number(Self::KEY).is_none_or(|api| api.is_flexible(version))
-    }
+    const API: ApiKey;
+    /// The versions that can be encoded and decoded.
+    const VERSIONS: RangeInclusive<i16>;
 
     /// The versions in which this request can be sent.
-    fn versions(&self) -> RangeInclusive<i16>;
+    fn versions(&self) -> RangeInclusive<i16> {
+        Self::VERSIONS
+    }
 
     fn encode(&self, out: &mut Writer);
 
@@ -36,8 +34,8 @@ pub(crate) fn encode_request<Q: Query>(
     client_id: &str,
 ) -> Vec<u8> {
     let mut out = Writer::bare();
-    out.i32(0).i16(Q::KEY).i16(version).i32(correlation_id).string(client_id);
-    let mut out = out.with_body(version, Q::is_flexible(version));
+    out.i32(0).i16(Q::API.number()).i16(version).i32(correlation_id).string(client_id);
+    let mut out = out.with_body(version, Q::API.is_flexible(version));
     query.encode(out.end());
     out.finish();
     out.bytes
@@ -53,6 +51,6 @@ pub(crate) fn decode_response<Q: Query>(
     if reader.i32()? != correlation_id {
         return Err(Malformed("it belongs to another request"));
     }
-    reader.begin_body(Q::is_flexible(version))?;
+    reader.begin_body(Q::API.is_flexible(version))?;
     Q::decode(&mut reader)
 }

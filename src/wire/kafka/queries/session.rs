@@ -15,13 +15,9 @@ impl Query for ApiVersions {
     /// The error code, and the versions of each API key.
     type Response = (i16, Vec<(i16, RangeInclusive<i16>)>);
 
-    const KEY: i16 = ApiKey::ApiVersions.number();
-    const NAME: &'static str = ApiKey::ApiVersions.name();
-
+    const API: ApiKey = ApiKey::ApiVersions;
     /// Every broker accepts version 0, so this request needs no negotiation itself.
-    fn versions(&self) -> RangeInclusive<i16> {
-        0..=0
-    }
+    const VERSIONS: RangeInclusive<i16> = 0..=0;
 
     fn encode(&self, _: &mut Writer) {}
 
@@ -38,12 +34,8 @@ impl Query for SaslHandshake<'_> {
     /// The error code, and the mechanisms that the broker offers.
     type Response = (i16, Vec<String>);
 
-    const KEY: i16 = ApiKey::SaslHandshake.number();
-    const NAME: &'static str = ApiKey::SaslHandshake.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=1
-    }
+    const API: ApiKey = ApiKey::SaslHandshake;
+    const VERSIONS: RangeInclusive<i16> = 1..=1;
 
     fn encode(&self, out: &mut Writer) {
         out.string(self.mechanism);
@@ -69,12 +61,8 @@ pub(crate) struct SaslStep {
 impl Query for SaslAuthenticate<'_> {
     type Response = SaslStep;
 
-    const KEY: i16 = ApiKey::SaslAuthenticate.number();
-    const NAME: &'static str = ApiKey::SaslAuthenticate.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        0..=1
-    }
+    const API: ApiKey = ApiKey::SaslAuthenticate;
+    const VERSIONS: RangeInclusive<i16> = 0..=1;
 
     fn encode(&self, out: &mut Writer) {
         out.bytes(self.message);

@@ -58,13 +58,9 @@ pub(crate) struct PartitionMetadata {
 impl Query for Metadata<'_> {
     type Response = ClusterMetadata;
 
-    const KEY: i16 = ApiKey::Metadata.number();
-    const NAME: &'static str = ApiKey::Metadata.name();
-
+    const API: ApiKey = ApiKey::Metadata;
     /// Before version 4, the request may create topics. Only version 10 has both topic ids and the permissions.
-    fn versions(&self) -> RangeInclusive<i16> {
-        4..=10
-    }
+    const VERSIONS: RangeInclusive<i16> = 4..=10;
 
     fn encode(&self, out: &mut Writer) {
         match self.topics {
@@ -127,8 +123,10 @@ fn partition(r: &mut Reader) -> Decoded<PartitionMetadata> {
     Ok(partition)
 }
 
-pub(crate) struct DescribeConfigs<'a> {
-    pub(crate) topics: &'a [String],
+/// Asks for the settings of topics, or asks a broker for its own. Both responses have the same form.
+pub(crate) enum DescribeConfigs<'a> {
+    Topics(&'a [String]),
+    Broker(i32),
 }
 
 #[derive(Debug)]
@@ -143,15 +141,15 @@ pub(crate) struct TopicConfigs {
 impl Query for DescribeConfigs<'_> {
     type Response = Vec<TopicConfigs>;
 
-    const KEY: i16 = ApiKey::DescribeConfigs.number();
-    const NAME: &'static str = ApiKey::DescribeConfigs.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=2
-    }
+    const API: ApiKey = ApiKey::DescribeConfigs;
+    const VERSIONS: RangeInclusive<i16> = 1..=2;
 
     fn encode(&self, out: &mut Writer) {
-        out.array(self.topics, |out, topic| out.i8(TOPIC_RESOURCE).string(topic).null_array());
+        let (kind, names) = match *self {
+            DescribeConfigs::Topics(topics) => (TOPIC_RESOURCE, topics.to_vec()),
+            DescribeConfigs::Broker(id) => (BROKER_RESOURCE, vec![id.to_string()]),
+        };
+        out.array(names, |out, name| out.i8(kind).string(&name).null_array());
         let with_synonyms = false;
         out.bool(with_synonyms);
     }
@@ -164,34 +162,6 @@ impl Query for DescribeConfigs<'_> {
             let _resource_type = r.i8()?;
             Ok(TopicConfigs { error, message, topic: r.string()?, configs: r.array(config)? })
         })
-    }
-}
-
-/// Asks a broker for its own settings. The response has the same form as for one topic.
-pub(crate) struct DescribeBroker {
-    pub(crate) id: i32,
-}
-
-impl Query for DescribeBroker {
-    type Response = Vec<TopicConfigs>;
-
-    const KEY: i16 = DescribeConfigs::KEY;
-    const NAME: &'static str = DescribeConfigs::NAME;
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        1..=2
-    }
-
-    fn encode(&self, out: &mut Writer) {
-        out.array([self.id], |out, id| {
-            out.i8(BROKER_RESOURCE).string(&id.to_string()).null_array()
-        });
-        let with_synonyms = false;
-        out.bool(with_synonyms);
-    }
-
-    fn decode(r: &mut Reader) -> Decoded<Vec<TopicConfigs>> {
-        DescribeConfigs::decode(r)
     }
 }
 

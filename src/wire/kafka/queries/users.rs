@@ -14,12 +14,8 @@ impl Query for DescribeUsers {
     /// The error code, and the names of all users.
     type Response = (i16, Vec<String>);
 
-    const KEY: i16 = ApiKey::DescribeUserScramCredentials.number();
-    const NAME: &'static str = ApiKey::DescribeUserScramCredentials.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        0..=0
-    }
+    const API: ApiKey = ApiKey::DescribeUserScramCredentials;
+    const VERSIONS: RangeInclusive<i16> = 0..=0;
 
     fn encode(&self, out: &mut Writer) {
         // An empty list means all users, as null does. But Kafka 4.3 never responds to null if it denies the request.
@@ -49,12 +45,8 @@ impl Query for AlterUser<'_> {
     /// The error code and the message for each user.
     type Response = Vec<(i16, String)>;
 
-    const KEY: i16 = ApiKey::AlterUserScramCredentials.number();
-    const NAME: &'static str = ApiKey::AlterUserScramCredentials.name();
-
-    fn versions(&self) -> RangeInclusive<i16> {
-        0..=0
-    }
+    const API: ApiKey = ApiKey::AlterUserScramCredentials;
+    const VERSIONS: RangeInclusive<i16> = 0..=0;
 
     fn encode(&self, out: &mut Writer) {
         let CredentialChange { user, mechanism, new } = self.change;
