@@ -116,15 +116,9 @@ fn parts(
         open_numbers: numbers.open().map(|(number, end)| (number, end.0)).collect(),
         unsaved_aborts: numbers.unsaved_aborts().collect(),
         n_aborts: numbers.n_aborts(),
-        cursors: Vec::new(),
-        transactional_ids: None,
-        has_stored_access: false,
-        hides_logs: false,
-        has_columns: false,
-        allows_columns: false,
-        deleted_log_ids: Vec::new(),
         baselines: baselines.map(|all| all.of_one(log.id).encode().into()),
         summary: with_summary.then(|| LogSummary::of(&log, &[], None).into()),
+        ..Default::default()
     });
     let mut after = String::new();
     iter::from_fn(move || {
@@ -162,24 +156,13 @@ fn id_parts(catalog: Arc<Catalog>, caller: Caller) -> impl Iterator<Item = v1::C
     })
 }
 
-/// The log that a message names, if the caller has the permission for `need` on it.
-async fn permitted<T>(
-    service: &LogService,
-    request: &Request<T>,
-    log: (&str, &str),
-    need: Need,
-) -> Result<(LogName, LogHandle), Status> {
-    let (name, id) = target::named(&service.admission, &target::caller(request), log, need)?;
-    let log = service.logs.get(&name, id).await?;
-    Ok((name, log))
-}
-
 pub(super) async fn outcomes(
     service: &LogService,
     request: Request<v1::GetOutcomesRequest>,
 ) -> Result<v1::GetOutcomesResponse, Status> {
     let message = request.get_ref();
-    let (_, log) = permitted(service, &request, (&message.log, &message.log_id), BACKUP).await?;
+    let (name, id) = service.permitted(&request, (&message.log, &message.log_id), BACKUP)?;
+    let log = service.logs.get(&name, id).await?;
     // The caller may have got the log's end from another node, and this one has to be at least as far.
     log.latest_info().await?;
     let outcomes = ResponseMemory::of(&request)?.read(|| log.outcomes(), Vec::len).await?;
@@ -196,7 +179,8 @@ pub(super) async fn frames(
         && !message.with_producers
         && !message.only_missing_files;
     let need = if is_for_tag { Need::Read } else { BACKUP };
-    let (name, log) = permitted(service, &request, (&message.log, &message.log_id), need).await?;
+    let (name, id) = service.permitted(&request, (&message.log, &message.log_id), need)?;
+    let log = service.logs.get(&name, id).await?;
     if message.only_missing_files {
         return missing_files(&log).await;
     }

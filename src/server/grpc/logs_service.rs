@@ -5,38 +5,31 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
-use super::status::status;
-use super::status::with_code;
-use super::{backups, groups, restore, target, transactions};
+use super::status::{status, with_code};
+use super::{backups, restore, target, transactions};
 use crate::error::StableCode;
+use crate::log::copies::restore::RestoreStep;
 use crate::log::{
-    CursorUpdate, Expected, LogError, LogId, LogName, Offset, SettingKey, SettingsChange,
+    CursorUpdate, Expected, LogError, LogId, LogName, Offset, ResetOptions, ResetTo, SettingKey,
+    SettingsChange,
 };
-use crate::server::admission::Need;
+use crate::server::admission::{Action, Need};
 use crate::server::changes::{CURSORS, Changes};
-use crate::service::{BucketAction, ServiceError};
+use crate::service::BucketAction;
+use crate::service::audit::Event;
 use crate::wire::v1::log_server::Log;
-use crate::wire::v1::{self, cursor_update};
+use crate::wire::v1::reset_group_offsets_request::To;
+use crate::wire::v1::{self, cursor_update, reset_group_request};
 
 type Responded<T> = Result<Response<T>, Status>;
 
-fn respond<T, M>(result: Result<T, ServiceError>, message: impl FnOnce(T) -> M) -> Responded<M> {
-    Ok(Response::new(message(result?)))
-}
-
 impl LogService {
-    /// The name and the id of the log that a message names.
-    fn named(&self, name: &str, id: &str) -> Result<(LogName, Option<LogId>), Status> {
-        Ok((target::log_name(&self.admission, name)?, target::log_id(id)?))
-    }
-
-    /// Like [`LogService::named`], but a caller that doesn't meet `need` is denied before the id is parsed.
-    fn named_for<T>(
+    /// The name and the id of the log in a message. A caller that doesn't meet `need` is denied before the id is parsed.
+    pub(super) fn permitted<T>(
         &self,
         request: &Request<T>,
+        (name, id): (&str, &str),
         need: Need,
-        name: &str,
-        id: &str,
     ) -> Result<(LogName, Option<LogId>), Status> {
         let name = target::log_name(&self.admission, name)?;
         target::caller(request).require(&name, need)?;
@@ -138,7 +131,7 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::LogSummary> {
         let message = request.get_ref();
         let (name, id) =
-            self.named_for(&request, Need::ChangeTopic, &message.log, &message.log_id)?;
+            self.permitted(&request, (&message.log, &message.log_id), Need::ChangeTopic)?;
         let change = settings_change(message.settings, &message.unset)?;
         Ok(Response::new(self.changes(&request).configure_log(&name, id, change).await?.into()))
     }
@@ -149,7 +142,7 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::DeleteLogResponse> {
         let message = request.get_ref();
         let (name, id) =
-            self.named_for(&request, Need::DeleteTopic, &message.log, &message.log_id)?;
+            self.permitted(&request, (&message.log, &message.log_id), Need::DeleteTopic)?;
         self.changes(&request).delete_log(&name, id).await?;
         Ok(Response::new(v1::DeleteLogResponse {}))
     }
@@ -159,7 +152,8 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::TruncateLogRequest>,
     ) -> Responded<v1::TruncateLogResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named_for(&request, Need::Truncate, &message.log, &message.log_id)?;
+        let (name, id) =
+            self.permitted(&request, (&message.log, &message.log_id), Need::Truncate)?;
         let lowest = self.changes(&request).truncate_log(&name, id, Offset(message.before)).await?;
         Ok(Response::new(v1::TruncateLogResponse { lowest_offset: lowest.0 }))
     }
@@ -170,20 +164,20 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::ListLogsResponse> {
         let caller = target::caller(&request);
         let v1::ListLogsRequest { after, limit, only } = request.into_inner();
-        let page = if only.is_empty() {
+        let (logs, next_after) = if only.is_empty() {
             let after = page_start(&after)?;
             let limit = (limit > 0).then_some(limit.into());
-            self.logs.page(after, limit, move |name| caller.may_see(name)).await
+            self.logs.page(after, limit, move |name| caller.may_see(name)).await?
         } else {
             let name = target::log_name(&self.admission, &only)?;
             caller.require(&name, Need::SeeTopic)?;
-            self.logs.set()?.describe(&name, None).await.map(|log| (vec![log], None))
+            (vec![self.logs.set()?.describe(&name, None).await?], None)
         };
-        respond(page, |(logs, next_after)| v1::ListLogsResponse {
+        Ok(Response::new(v1::ListLogsResponse {
             server_settings: self.logs.set().ok().map(|set| set.server_settings().into()),
             logs: logs.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
-        })
+        }))
     }
 
     async fn create_topic(&self, request: Request<v1::CreateTopicRequest>) -> Responded<v1::Topic> {
@@ -201,7 +195,7 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::Topic> {
         let message = request.get_ref();
         let (name, id) =
-            self.named_for(&request, Need::ChangeTopic, &message.topic, &message.log_id)?;
+            self.permitted(&request, (&message.topic, &message.log_id), Need::ChangeTopic)?;
         let settings = settings_change(message.settings, &message.unset)?;
         let topic =
             self.changes(&request).configure_topic(&name, id, message.partitions, settings).await?;
@@ -214,7 +208,7 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::DeleteTopicResponse> {
         let message = request.get_ref();
         let (name, id) =
-            self.named_for(&request, Need::DeleteTopic, &message.topic, &message.log_id)?;
+            self.permitted(&request, (&message.topic, &message.log_id), Need::DeleteTopic)?;
         self.changes(&request).delete_topic(&name, id).await?;
         Ok(Response::new(v1::DeleteTopicResponse {}))
     }
@@ -222,7 +216,7 @@ impl v1::logs_server::Logs for LogService {
     async fn get_topic(&self, request: Request<v1::GetTopicRequest>) -> Responded<v1::Topic> {
         let name = target::log_name(&self.admission, &request.get_ref().topic)?;
         target::caller(&request).require(&name, Need::SeeTopic)?;
-        respond(self.logs.set()?.topic(&name).await, Into::into)
+        Ok(Response::new(self.logs.set()?.topic(&name).await?.into()))
     }
 
     async fn list_topics(
@@ -233,60 +227,100 @@ impl v1::logs_server::Logs for LogService {
         let v1::ListTopicsRequest { after, limit } = request.into_inner();
         let after = page_start(&after)?;
         let limit = (limit > 0).then_some(limit.into());
-        let page = self.logs.set()?.topics(after, limit, move |name| caller.may_see(name)).await;
-        respond(page, |(topics, next_after)| v1::ListTopicsResponse {
+        let (topics, next_after) =
+            self.logs.set()?.topics(after, limit, move |name| caller.may_see(name)).await?;
+        Ok(Response::new(v1::ListTopicsResponse {
             topics: topics.into_iter().map(Into::into).collect(),
             next_after: next_after.map(|name| name.to_string()).unwrap_or_default(),
-        })
+        }))
     }
 
     async fn begin_restore(
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::BeginRestoreResponse> {
-        restore::begin(self.logs.set()?, &self.admission, request).await.map(Response::new)
+        let set = self.logs.set()?;
+        let logs = restore::permitted_logs(&self.admission, &request)?;
+        let event = Event::restore_begun(&restore::topic_names(&logs));
+        let begun = set.begin_restore(logs, request.get_ref().accept_loss);
+        let ids = target::actor(&request).record(event, begun).await?;
+        Ok(Response::new(v1::BeginRestoreResponse {
+            log_ids: ids.iter().map(ToString::to_string).collect(),
+            retain_bytes: set.backend.default_retention().max_bytes,
+        }))
     }
 
     async fn append_to_restore(
         &self,
         request: Request<v1::RestoreChunk>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::append(self.logs.set()?, &self.admission, request).await.map(Response::new)
+        let set = self.logs.set()?;
+        restore::require(&self.admission, &target::caller(&request), &request.get_ref().log)?;
+        set.append_chunk(request.into_inner()).await?;
+        Ok(Response::new(v1::RestoreResponse {}))
     }
 
     async fn publish_restore(
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::publish(self.logs.set()?, &self.admission, request).await.map(Response::new)
+        let set = self.logs.set()?;
+        let logs = restore::permitted_logs(&self.admission, &request)?;
+        let event = Event::topics_restored(&restore::topic_names(&logs));
+        let published = set.backend.restore(RestoreStep::Publish(logs));
+        target::actor(&request).record(event, published).await?;
+        Ok(Response::new(v1::RestoreResponse {}))
     }
 
     async fn replace_topics(
         &self,
         request: Request<v1::ReplaceTopicsRequest>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::replace(self.logs.set()?, &self.admission, request).await.map(Response::new)
+        let set = self.logs.set()?;
+        let caller = target::caller(&request);
+        let mut swap = request.get_ref().parse().map_err(restore::malformed)?;
+        swap.live.iter().try_for_each(|log| {
+            restore::require(&self.admission, &caller, log.entry.name.as_str())
+        })?;
+        swap.successors
+            .iter_mut()
+            .try_for_each(|log| restore::permit(&self.admission, &caller, &mut log.entry))?;
+        let event = Event::topics_replaced(&restore::topic_names(&swap.restored()));
+        let replaced = set.backend.restore(RestoreStep::Swap(swap));
+        target::actor(&request).record(event, replaced).await?;
+        Ok(Response::new(v1::RestoreResponse {}))
     }
 
     async fn cancel_restore(
         &self,
         request: Request<v1::CancelRestoreRequest>,
     ) -> Responded<v1::RestoreResponse> {
-        restore::cancel(self.logs.set()?, &self.admission, request).await.map(Response::new)
+        let set = self.logs.set()?;
+        let topics = request.get_ref().parse().map_err(restore::malformed)?;
+        let names = Vec::from_iter(topics.iter().map(|(topic, _)| topic.as_str()));
+        for name in &names {
+            self.permitted(&request, (name, ""), Need::InFile(Action::Admin))?;
+        }
+        let event = Event::restore_cancelled(&names.join(","));
+        let cancelled = set.backend.restore(RestoreStep::Cancel(topics));
+        target::actor(&request).record(event, cancelled).await?;
+        Ok(Response::new(v1::RestoreResponse {}))
     }
 
     async fn check_restore(
         &self,
         request: Request<v1::RestoreRequest>,
     ) -> Responded<v1::CheckRestoreResponse> {
-        restore::check(
-            self.logs.set()?,
-            &self.logs.health_state.producers,
-            &self.admission,
-            request,
-        )
-        .await
-        .map(Response::new)
+        let set = self.logs.set()?;
+        let logs = restore::permitted_logs(&self.admission, &request)?;
+        Ok(Response::new(
+            set.check_restore(
+                logs,
+                request.get_ref().accept_loss,
+                &self.logs.health_state.producers,
+            )
+            .await?,
+        ))
     }
 
     async fn set_cursors(
@@ -296,7 +330,8 @@ impl v1::logs_server::Logs for LogService {
         let changes = self.changes(&request);
         let mut updates = Vec::new();
         for message in request.into_inner().cursors {
-            let (log, id) = self.named(&message.log, &message.log_id)?;
+            let log = target::log_name(&self.admission, &message.log)?;
+            let id = target::log_id(&message.log_id)?;
             let expected = match message.expected {
                 Some(cursor_update::Expected::ExpectedOffset(offset)) => {
                     Expected::At(Offset(offset))
@@ -321,7 +356,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::DeleteCursorRequest>,
     ) -> Responded<v1::DeleteCursorResponse> {
         let message = request.get_ref();
-        let (name, id) = self.named_for(&request, CURSORS, &message.log, &message.log_id)?;
+        let (name, id) = self.permitted(&request, (&message.log, &message.log_id), CURSORS)?;
         let expected =
             message.expected_offset.map_or(Expected::Any, |offset| Expected::At(Offset(offset)));
         self.changes(&request).delete_cursor(&name, id, &message.cursor, expected).await?;
@@ -333,59 +368,93 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::ListCursorsRequest>,
     ) -> Responded<v1::ListCursorsResponse> {
         let message = request.get_ref();
-        let log = (&*message.log, &*message.log_id);
-        let (name, id) = target::named(&self.admission, &target::caller(&request), log, CURSORS)?;
+        let (name, id) = self.permitted(&request, (&message.log, &message.log_id), CURSORS)?;
         let only = Some(message.only.clone()).filter(|only| !only.is_empty());
-        respond(self.logs.set()?.cursors(&name, id, only).await, |cursors| {
-            v1::ListCursorsResponse { cursors: cursors.into_iter().map(Into::into).collect() }
-        })
+        let cursors = self.logs.set()?.cursors(&name, id, only).await?;
+        let cursors = cursors.into_iter().map(Into::into).collect();
+        Ok(Response::new(v1::ListCursorsResponse { cursors }))
     }
 
     async fn list_groups(
         &self,
         request: Request<v1::ListGroupsRequest>,
     ) -> Responded<v1::ListGroupsResponse> {
-        groups::list(&self.logs, request).await.map(Response::new)
+        let caller = target::caller(&request);
+        let v1::ListGroupsRequest { after, limit } = request.into_inner();
+        let limit = (limit > 0).then_some(limit.into());
+        let (groups, next_after) = self.logs.set()?.list_groups(after, limit, caller).await?;
+        Ok(Response::new(v1::ListGroupsResponse {
+            groups: groups.into_iter().map(Into::into).collect(),
+            next_after: next_after.unwrap_or_default(),
+        }))
     }
 
     async fn get_group(&self, request: Request<v1::GetGroupRequest>) -> Responded<v1::Group> {
-        groups::get(&self.logs, request).await.map(Response::new)
+        let caller = target::caller(&request);
+        let group = request.into_inner().group;
+        caller.require_group(&group, Need::SeeGroup)?;
+        Ok(Response::new(self.logs.set()?.describe_group(group, caller).await?.into()))
     }
 
     async fn reset_group(
         &self,
         request: Request<v1::ResetGroupRequest>,
     ) -> Responded<v1::ResetGroupResponse> {
-        let request = request.map(groups::in_all_partitions);
-        groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
+        self.reset_group_offsets(request.map(in_all_partitions)).await
     }
 
     async fn delete_group(
         &self,
         request: Request<v1::DeleteGroupRequest>,
     ) -> Responded<v1::DeleteGroupResponse> {
-        groups::delete(&self.logs, request).await.map(Response::new)
+        let changes = self.changes(&request);
+        let v1::DeleteGroupRequest { group, force } = request.into_inner();
+        changes.delete_group(&group, force).await?;
+        Ok(Response::new(v1::DeleteGroupResponse {}))
     }
 
     async fn reset_group_offsets(
         &self,
         request: Request<v1::ResetGroupOffsetsRequest>,
     ) -> Responded<v1::ResetGroupResponse> {
-        groups::reset(&self.logs, &self.admission, request).await.map(Response::new)
+        let changes = self.changes(&request);
+        let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
+            request.into_inner();
+        changes.require_group(&group, Need::UseGroup)?;
+        let topic = self.admission.log_name(&topic)?;
+        let to = match to {
+            Some(To::Start(true)) => ResetTo::Start,
+            Some(To::End(true)) => ResetTo::End,
+            Some(To::TimestampUs(timestamp_us)) => ResetTo::Time(timestamp_us),
+            Some(To::Offset(offset)) => ResetTo::Offset(Offset(offset)),
+            Some(To::Shift(n_offsets)) => ResetTo::Shift(n_offsets),
+            Some(To::Start(false) | To::End(false)) | None => {
+                changes.require_reset(&group, &topic)?;
+                let hint = "set one field of `to`, such as `start`, `end` or `timestamp_us`";
+                return Err(with_code(&StableCode::BadGroup, "the reset has no target", hint));
+            }
+        };
+        let options = ResetOptions { to, partition, dry_run, force };
+        Ok(Response::new(changes.reset_group(&group, &topic, options).await?.into()))
     }
 
     async fn delete_group_offsets(
         &self,
         request: Request<v1::DeleteGroupOffsetsRequest>,
     ) -> Responded<v1::DeleteGroupResponse> {
-        groups::delete_offsets(&self.logs, &self.admission, request).await.map(Response::new)
+        let changes = self.changes(&request);
+        let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
+        changes.require_group(&group, Need::DeleteGroup)?;
+        let topic = self.admission.log_name(&topic)?;
+        changes.delete_group_offsets(&group, &topic, force).await?;
+        Ok(Response::new(v1::DeleteGroupResponse {}))
     }
 
     async fn list_transactions(
         &self,
         request: Request<v1::ListTransactionsRequest>,
     ) -> Responded<v1::ListTransactionsResponse> {
-        respond(transactions::list(self.logs.set()?, request).await, |page| page)
+        Ok(Response::new(transactions::list(self.logs.set()?, request).await?))
     }
 
     async fn abort_transaction(
@@ -400,11 +469,12 @@ impl v1::logs_server::Logs for LogService {
         &self,
         _: Request<v1::GetRollbackRequest>,
     ) -> Responded<v1::GetRollbackResponse> {
-        respond(self.logs.set()?.rollback_status().await, |rollback| v1::GetRollbackResponse {
+        let rollback = self.logs.set()?.rollback_status().await?;
+        Ok(Response::new(v1::GetRollbackResponse {
             version: rollback.version,
             obstacles: rollback.obstacles,
             new_formats: rollback.new_formats == Some(true),
-        })
+        }))
     }
 
     async fn get_health(
@@ -460,6 +530,17 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::BucketStatus> {
         Ok(Response::new(self.changes(&request).ask_bucket(BucketAction::Confirm).await?.into()))
     }
+}
+
+/// The request of `ResetGroupOffsets` that means the same.
+fn in_all_partitions(request: v1::ResetGroupRequest) -> v1::ResetGroupOffsetsRequest {
+    let v1::ResetGroupRequest { group, topic, to, dry_run, force } = request;
+    let to = to.map(|to| match to {
+        reset_group_request::To::Start(is_set) => To::Start(is_set),
+        reset_group_request::To::End(is_set) => To::End(is_set),
+        reset_group_request::To::TimestampUs(timestamp_us) => To::TimestampUs(timestamp_us),
+    });
+    v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition: None }
 }
 
 /// The name after which a page of logs or topics begins.

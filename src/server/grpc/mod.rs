@@ -20,7 +20,6 @@ mod call;
 mod call_metrics;
 mod cluster_service;
 mod consume;
-mod groups;
 mod health;
 mod log_service;
 mod logs_service;

@@ -6,7 +6,7 @@ use tonic::{Request, Status};
 use super::status::{status, with_code};
 use crate::error::StableCode;
 use crate::log::{LogError, LogId, LogName, ProducerError};
-use crate::server::admission::{Admission, Need};
+use crate::server::admission::Admission;
 use crate::server::caller::Caller;
 use crate::server::changes::Changes;
 use crate::server::rejection_log::ClientAddress;
@@ -50,18 +50,6 @@ pub(super) fn log<'a, T>(
     let id = metadata(request, const { HeaderName::from_static(LOG_ID) })
         .map(|id| log_id(id.to_str().unwrap_or("?")));
     async move { logs.get(&name, id.transpose()?.flatten()).await.map_err(|error| status(&error)) }
-}
-
-/// The name and the id in a message, if the caller may do this with that log.
-pub(super) fn named(
-    admission: &Admission,
-    caller: &Caller,
-    (name, id): (&str, &str),
-    need: Need,
-) -> Result<(LogName, Option<LogId>), Status> {
-    let name = log_name(admission, name)?;
-    caller.require(&name, need)?;
-    Ok((name, log_id(id)?))
 }
 
 pub(super) fn log_name(admission: &Admission, name: &str) -> Result<LogName, Status> {
