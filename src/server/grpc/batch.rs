@@ -2,8 +2,7 @@
 
 use tonic::Status;
 
-use super::status::with_code;
-use super::status::with_record_number;
+use super::status::{with_code, with_record_number};
 use crate::error::StableCode;
 use crate::server::limits::timestamps::check_unit;
 use crate::service::{Batch, NewRecord, Offset};

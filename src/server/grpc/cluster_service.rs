@@ -8,17 +8,11 @@ use super::status::{status, with_code};
 use crate::error::StableCode;
 use crate::service::{ClusterChange, LogRegistry};
 use crate::wire::v1;
-use crate::wire::v1::cluster_server::{Cluster, ClusterServer};
+use crate::wire::v1::cluster_server::Cluster;
 
 /// Implements the methods, over a log.
 pub(super) struct ClusterService {
-    logs: Arc<LogRegistry>,
-}
-
-impl ClusterService {
-    pub(super) fn server(logs: Arc<LogRegistry>) -> ClusterServer<ClusterService> {
-        ClusterServer::new(ClusterService { logs })
-    }
+    pub(super) logs: Arc<LogRegistry>,
 }
 
 #[tonic::async_trait]

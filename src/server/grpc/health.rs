@@ -7,7 +7,7 @@ use futures_util::{Stream, StreamExt, stream};
 use tonic::server::NamedService;
 use tonic::{Request, Response, Status};
 use tonic_health::pb::health_check_response::ServingStatus;
-use tonic_health::pb::health_server::{Health, HealthServer};
+use tonic_health::pb::health_server::Health;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
 use super::long_calls::LongCall;
@@ -19,18 +19,11 @@ use crate::wire::v1::logs_server::LogsServer;
 
 /// Implements the health service for one log.
 pub(super) struct HealthService {
-    logs: Arc<LogRegistry>,
-    shutdown: Shutdown,
+    pub(super) logs: Arc<LogRegistry>,
+    pub(super) shutdown: Shutdown,
 }
 
 impl HealthService {
-    pub(super) fn server(
-        logs: Arc<LogRegistry>,
-        shutdown: Shutdown,
-    ) -> HealthServer<HealthService> {
-        HealthServer::new(HealthService { logs, shutdown })
-    }
-
     /// The status of a service by its name; the empty name is the whole server. `None` if there is no such service.
     fn status_of(&self, service: &str) -> Option<ServingStatus> {
         let is_known = service.is_empty()

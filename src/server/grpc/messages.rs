@@ -16,8 +16,7 @@ use hyper::body::{Frame, SizeHint};
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
-use super::status::of_denial;
-use super::status::{status, too_long, too_many_messages, too_slow};
+use super::status::{of_denial, status, too_long, too_many_messages, too_slow};
 use crate::locks::Mutex;
 use crate::server::ServerConfig;
 use crate::server::admission::RequiredAccess;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tonic::codec::CompressionEncoding::Gzip;
 use tonic::service::Routes;
+use tonic_health::pb::health_server::HealthServer;
 use tonic_reflection::server::Builder;
 
 use super::call::Calls;
@@ -24,6 +25,7 @@ use crate::server::{ServerConfig, Shutdown};
 use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
 use crate::wire::v1::FILE_DESCRIPTOR_SET;
+use crate::wire::v1::cluster_server::ClusterServer;
 use crate::wire::v1::log_server::LogServer;
 use crate::wire::v1::logs_server::LogsServer;
 
@@ -47,10 +49,11 @@ pub(in crate::server) fn calls(
     let response_budget =
         Arc::new(ResponseBudget::new(config.max_record_bytes, config.write_stall_timeout));
 
-    let health = HealthService::server(Arc::clone(&logs), shutdown.clone())
+    let health = HealthService { logs: Arc::clone(&logs), shutdown: shutdown.clone() };
+    let health = HealthServer::new(health)
         .max_decoding_message_size(MAX_UNRESERVED_BYTES)
         .accept_compressed(Gzip);
-    let cluster = ClusterService::server(Arc::clone(&logs))
+    let cluster = ClusterServer::new(ClusterService { logs: Arc::clone(&logs) })
         .max_decoding_message_size(MAX_UNRESERVED_BYTES)
         .accept_compressed(Gzip);
     let admission = Admission::by(config.protection.guard.clone());
