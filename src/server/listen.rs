@@ -11,7 +11,8 @@ use super::connection::accept_loop::AcceptLoop;
 use super::connection::extra_listeners::ExtraListeners;
 use super::kafka::{Broker, KafkaConfig};
 use super::limits::warnings::LimitWarnings;
-use super::{Protection, ServerConfig, Shutdown, grpc, http, serve_connection};
+use super::serve_connection::{serve_grpc, serve_http, serve_kafka};
+use super::{Protection, ServerConfig, Shutdown, grpc, http};
 use crate::service::LogRegistry;
 use crate::telemetry::{Metrics, Protocol};
 
@@ -140,13 +141,7 @@ impl Server {
                 shutdown: shutdown.clone(),
             };
             let router = Arc::new(http::router(parts, addresses.clone(), has_console));
-            let config = Arc::clone(&config);
-            let shutdown = shutdown.clone();
-            let serve = move |stream, slots| {
-                let config = Arc::clone(&config);
-                let shutdown = shutdown.clone();
-                serve_connection::serve_http(stream, Arc::clone(&router), slots, config, shutdown)
-            };
+            let serve = move |stream, context| serve_http(stream, Arc::clone(&router), context);
             accept_loop(Protocol::Http)
                 .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
@@ -157,13 +152,7 @@ impl Server {
             let calls =
                 grpc::calls(Arc::clone(&logs), &config, endpoint, &metrics, shutdown.clone());
             let calls = Arc::new(calls);
-            let config = Arc::clone(&config);
-            let shutdown = shutdown.clone();
-            let serve = move |stream, slots| {
-                let config = Arc::clone(&config);
-                let shutdown = shutdown.clone();
-                serve_connection::serve_grpc(stream, Arc::clone(&calls), slots, config, shutdown)
-            };
+            let serve = move |stream, context| serve_grpc(stream, Arc::clone(&calls), context);
             accept_loop(Protocol::Grpc)
                 .run(extra.take_with(listener), LimitWarnings::default(), serve)
                 .await;
@@ -173,7 +162,7 @@ impl Server {
         let internal = listeners.grpc.map(|listener| (listener, GrpcEndpoint::Internal(address)));
         let external =
             external_grpc.map(|(listener, address)| (listener, GrpcEndpoint::External(address)));
-        let kafka = serve_kafka(kafka, &extra, &logs, &metrics, accept_loop);
+        let kafka = run_kafka(kafka, &extra, &logs, &metrics, accept_loop);
         tokio::select! {
             biased;
             _ = join4(http, grpc(internal), grpc(external), kafka) => logs.summary.flush(),
@@ -209,23 +198,15 @@ impl Server {
             // This registry is never scraped.
             metrics: Metrics::default().requests.connections_of(Protocol::Http),
             waits: Arc::default(),
-            shutdown: end.clone(),
+            shutdown: end,
         };
-        let serve = move |stream, slots| {
-            serve_connection::serve_http(
-                stream,
-                Arc::clone(&router),
-                slots,
-                Arc::clone(&config),
-                end.clone(),
-            )
-        };
+        let serve = move |stream, context| serve_http(stream, Arc::clone(&router), context);
         accept_loop.run(vec![listener], LimitWarnings::for_probes(), serve).await;
     }
 }
 
 /// Serves Kafka's protocol on its listeners, if there are any.
-async fn serve_kafka(
+async fn run_kafka(
     kafka: Option<KafkaConfig>,
     extra: &ExtraListeners,
     logs: &Arc<LogRegistry>,
@@ -239,15 +220,8 @@ async fn serve_kafka(
 
     let accept_loops = listeners.into_iter().map(|(listener, endpoint)| {
         let broker = Arc::clone(&broker);
-        let shutdown = accept_loop.shutdown.clone();
-        let serve = move |stream, slots| {
-            serve_connection::serve_kafka(
-                stream,
-                Arc::clone(&broker),
-                endpoint.clone(),
-                slots,
-                shutdown.clone(),
-            )
+        let serve = move |stream, context| {
+            serve_kafka(stream, Arc::clone(&broker), endpoint.clone(), context)
         };
         accept_loop.clone().run(extra.take_with(listener), LimitWarnings::default(), serve)
     });

@@ -26,6 +26,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::admission::request_login::begin_login;
 use super::admission::{Admission, Certificate};
+use super::connection::accept_loop::ConnectionContext;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
 use super::connection::peer::PeerStream;
@@ -33,7 +34,6 @@ use super::connection::quick_ack::{
     Acknowledge, HttpRequests, LengthFrames, QuickAck, http2_frames, kafka_requests, tls_records,
 };
 use super::connection::send_queue::TcpTransport;
-use super::connection::slot_holder::SlotHolder;
 use super::grpc::{self, Calls, LongCalls, N_SHORT_CALLS};
 use super::http::{HttpClientInfo, Router};
 use super::kafka::{self, Broker, Endpoint, SecurityProtocol};
@@ -65,40 +65,26 @@ const MAX_GRPC_END: Duration = Duration::from_secs(5);
 
 /// Serves HTTP until the client closes the connection, a timeout expires, or the server stops. In the last case, the
 /// request in flight is completed.
-pub(super) async fn serve_http(
-    stream: TcpStream,
-    router: Arc<Router>,
-    slots: Arc<SlotHolder>,
-    config: Arc<ServerConfig>,
-    shutdown: Shutdown,
-) {
+pub(super) async fn serve_http(stream: TcpStream, router: Arc<Router>, context: ConnectionContext) {
     let address = stream.peer_addr().ok().map(ClientAddress);
-    let Some(tls) = &config.protection.tls else {
+    let Some(tls) = &context.config.protection.tls else {
         let stream = PeerStream::new(stream);
         let peer = Some(stream.peer());
         let client = HttpClientInfo { address, certificate: None, peer };
-        return http(stream, client, router, slots, config, shutdown).await;
+        return http(stream, client, router, context).await;
     };
     let acceptor = tls.acceptor(Alpn::Http1);
-    let Some((stream, certificate)) = handshake(stream, acceptor, &config).await else { return };
-    http(
-        stream,
-        HttpClientInfo { address, certificate, peer: None },
-        router,
-        slots,
-        config,
-        shutdown,
-    )
-    .await;
+    let Some((stream, certificate)) = handshake(stream, acceptor, &context.config).await else {
+        return;
+    };
+    http(stream, HttpClientInfo { address, certificate, peer: None }, router, context).await;
 }
 
 async fn http<S: AsyncRead + AsyncWrite + Acknowledge + TcpTransport + Send + Unpin + 'static>(
     stream: S,
     client: HttpClientInfo,
     router: Arc<Router>,
-    slots: Arc<SlotHolder>,
-    config: Arc<ServerConfig>,
-    shutdown: Shutdown,
+    ConnectionContext { slots, config, shutdown }: ConnectionContext,
 ) {
     // A client may half-close after the request (`nc -N`), and still gets its response. Over TLS no client does that,
     // and hyper itself detects a disconnect.
@@ -213,20 +199,16 @@ async fn handshake(
 
 /// Serves gRPC until the client closes the connection, a timeout expires, or the server stops. In the last case, the
 /// calls in flight are completed.
-pub(super) async fn serve_grpc(
-    stream: TcpStream,
-    calls: Arc<Calls>,
-    slots: Arc<SlotHolder>,
-    config: Arc<ServerConfig>,
-    shutdown: Shutdown,
-) {
+pub(super) async fn serve_grpc(stream: TcpStream, calls: Arc<Calls>, context: ConnectionContext) {
     let address = stream.peer_addr().ok().map(ClientAddress);
-    let Some(tls) = &config.protection.tls else {
-        return grpc(stream, address, None, calls, slots, config, shutdown).await;
+    let Some(tls) = &context.config.protection.tls else {
+        return grpc(stream, address, None, calls, context).await;
     };
     let acceptor = tls.acceptor(Alpn::Http2);
-    let Some((stream, certificate)) = handshake(stream, acceptor, &config).await else { return };
-    grpc(stream, address, certificate, calls, slots, config, shutdown).await;
+    let Some((stream, certificate)) = handshake(stream, acceptor, &context.config).await else {
+        return;
+    };
+    grpc(stream, address, certificate, calls, context).await;
 }
 
 async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
@@ -234,9 +216,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
     address: Option<ClientAddress>,
     certificate: Option<Certificate>,
     calls: Arc<Calls>,
-    slots: Arc<SlotHolder>,
-    config: Arc<ServerConfig>,
-    shutdown: Shutdown,
+    ConnectionContext { slots, config, shutdown }: ConnectionContext,
 ) {
     let open_calls = slots.requests.clone();
     let call_counter = open_calls.clone();
@@ -313,8 +293,7 @@ pub(super) async fn serve_kafka(
     stream: TcpStream,
     broker: Arc<Broker>,
     endpoint: Endpoint,
-    slots: Arc<SlotHolder>,
-    shutdown: Shutdown,
+    ConnectionContext { slots, shutdown, .. }: ConnectionContext,
 ) {
     let (config, Ok(address)) = (&broker.config, stream.peer_addr()) else { return };
     let mut client = kafka::KafkaClientInfo { address, endpoint, certificate: None };

@@ -51,6 +51,13 @@ pub(crate) struct AcceptLoop {
     pub(crate) shutdown: Shutdown,
 }
 
+/// What a connection is served with, whatever its protocol.
+pub(crate) struct ConnectionContext {
+    pub(crate) slots: Arc<SlotHolder>,
+    pub(crate) config: Arc<ServerConfig>,
+    pub(crate) shutdown: Shutdown,
+}
+
 impl AcceptLoop {
     /// Serves each connection with `serve`. Returns after a shutdown, when all connections have ended.
     pub(crate) async fn run<F, S>(
@@ -60,7 +67,7 @@ impl AcceptLoop {
         serve: S,
     ) where
         F: Future<Output = ()> + Send + 'static,
-        S: Fn(TcpStream, Arc<SlotHolder>) -> F + Clone + Send + 'static,
+        S: Fn(TcpStream, ConnectionContext) -> F + Clone + Send + 'static,
     {
         let config = Arc::clone(&self.config);
         // Only the connection that was accepted last can wait here, so the queue has one place.
@@ -99,7 +106,9 @@ impl AcceptLoop {
             connections.spawn(async move {
                 let open = accept_loop.metrics.connected();
                 if let Some(address_slot) = accept_loop.slot_of_address(claim, &stream).await {
-                    serve(stream, SlotHolder::new(address_slot, all_slot)).await;
+                    let slots = SlotHolder::new(address_slot, all_slot);
+                    let AcceptLoop { config, shutdown, .. } = accept_loop;
+                    serve(stream, ConnectionContext { slots, config, shutdown }).await;
                 }
                 drop(open);
             });
