@@ -7,12 +7,11 @@ use std::convert::Infallible;
 use std::future::pending;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
-use hyper::body::{Body, Frame, Incoming, SizeHint};
+use hyper::body::{Body, Incoming};
 use hyper::server::conn::{http1, http2};
 use hyper::service::service_fn;
 use hyper::{Request, Response};
@@ -29,6 +28,7 @@ use super::admission::{Admission, Certificate};
 use super::connection::accept_loop::ConnectionContext;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
+use super::connection::open_calls::with_guard;
 use super::connection::peer::PeerStream;
 use super::connection::quick_ack::{
     Acknowledge, HttpRequests, LengthFrames, QuickAck, http2_frames, kafka_requests, tls_records,
@@ -113,9 +113,7 @@ async fn http<S: AsyncRead + AsyncWrite + Acknowledge + TcpTransport + Send + Un
         };
         responding.map(move |mut response| {
             slots.close_if_needed(version, &mut response);
-            Ok::<_, Infallible>(
-                response.map(|body| progress.track(GuardedBody { body, _guard: open })),
-            )
+            Ok::<_, Infallible>(response.map(|body| progress.track(with_guard(body, open))))
         })
     });
 
@@ -144,32 +142,6 @@ fn with_write_timeout<S: AsyncWrite>(stream: S, limit: Duration) -> Pin<Box<Time
     // Over a century, and yet no overflow when it is added to the time.
     stream.set_timeout(Some(limit.min(Duration::from_secs(u32::MAX.into()))));
     Box::pin(stream)
-}
-
-/// The body of a response, with the guard that counts its request as open until the body is dropped.
-struct GuardedBody<B, G> {
-    body: B,
-    _guard: G,
-}
-
-impl<B: Body + Unpin, G: Unpin> Body for GuardedBody<B, G> {
-    type Data = B::Data;
-    type Error = B::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<B::Data>, B::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
 }
 
 /// Does the TLS handshake, and reads the client's certificate if there is one. `None` if the connection has to be
@@ -249,7 +221,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
             }
         };
         responding.map(move |response: Response<_>| {
-            Ok::<_, Infallible>(response.map(|body| GuardedBody { body, _guard: open }))
+            Ok::<_, Infallible>(response.map(|body| with_guard(body, open)))
         })
     });
 

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use http_body_util::BodyExt;
+use hyper::body::Body;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
@@ -74,6 +76,18 @@ impl OpenCalls {
         let ended = Duration::from_micros(self.0.ended_us.load(Ordering::Acquire));
         Some(self.0.began.elapsed().saturating_sub(ended))
     }
+}
+
+/// Keeps a guard, such as an [`OpenCall`], until the body of a response is dropped.
+pub(crate) fn with_guard<B: Body, G>(
+    body: B,
+    guard: G,
+) -> impl Body<Data = B::Data, Error = B::Error> {
+    // Unlike `map_frame`, this keeps the length of the body.
+    body.map_err(move |error| {
+        let _ = &guard;
+        error
+    })
 }
 
 impl Drop for OpenCall {

@@ -7,7 +7,6 @@ use axum::extract::Request;
 use axum::response::Response;
 use bytes::Bytes;
 use futures_util::stream::{self, StreamExt};
-use http_body_util::BodyExt;
 use tokio::time::{Instant, sleep_until};
 
 use super::super::accept::{EVENTS, JSON};
@@ -19,6 +18,7 @@ use super::list_query::ListQuery;
 use super::list_response::{Listed, lines_type, log_abort, response};
 use super::range_reader::{RangeReader, ReadLimits, SearchClient};
 use super::{events, page};
+use crate::server::connection::open_calls::with_guard;
 use crate::server::connection::peer::{self, Peer};
 use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{FoundRecords, LogHandle, ServiceError};
@@ -102,12 +102,7 @@ pub(super) async fn list(context: Context, request: Request) -> Result<Response,
         return Ok(response);
     }
     // A stream keeps its filter until its body is dropped.
-    Ok(response.map(|body| {
-        Body::new(body.map_err(move |error| {
-            let _ = &filter_memory;
-            error
-        }))
-    }))
+    Ok(response.map(|body| Body::new(with_guard(body, filter_memory))))
 }
 
 async fn respond(
