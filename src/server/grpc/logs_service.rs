@@ -313,14 +313,9 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::CheckRestoreResponse> {
         let set = self.logs.set()?;
         let logs = restore::permitted_logs(&self.admission, &request)?;
-        Ok(Response::new(
-            set.check_restore(
-                logs,
-                request.get_ref().accept_loss,
-                &self.logs.health_state.producers,
-            )
-            .await?,
-        ))
+        let producers = &self.logs.health_state.producers;
+        let checked = set.check_restore(logs, request.get_ref().accept_loss, producers).await?;
+        Ok(Response::new(checked))
     }
 
     async fn set_cursors(

@@ -1,4 +1,4 @@
-//! The permissions that the methods which restore topics need, and the parts of their requests.
+//! Checks the permissions for a restore of topics, and reads the logs in its requests.
 
 use tonic::{Request, Status};
 
