@@ -34,7 +34,7 @@ pub struct NewToken {
 /// The subject's name is invalid, or signing fails.
 pub fn issue(key: &SigningKey, token: &NewToken) -> Result<String, KeyError> {
     check_subject(&token.subject)?;
-    let mut header = Header::new(key.algorithm.to_jsonwebtoken());
+    let mut header = Header::new(key.algorithm);
     header.kid.clone_from(&key.kid);
     jsonwebtoken::encode(&header, token, &key.key)
         .map_err(|error| KeyError::Signing(error.to_string()))

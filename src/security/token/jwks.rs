@@ -5,9 +5,10 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::Algorithm;
 use serde_json::{Map, Value};
 
-use super::algorithm::Algorithm;
+use super::algorithm::{self, OF_RSA};
 use super::object::read_object;
 use super::public_key::{KeyResult, VerificationKey};
 use crate::text_file::decode;
@@ -63,7 +64,7 @@ impl Jwks {
     pub(super) fn has_only_other_keys(&self) -> bool {
         let is_other = |key: &Value| {
             let algorithm = key.as_object().map(|it| Jwk(it).algorithm());
-            key["kty"].is_string() && matches!(algorithm, Some(Err(_) | Ok(Algorithm::Hs256)))
+            key["kty"].is_string() && matches!(algorithm, Some(Err(_) | Ok(Algorithm::HS256)))
         };
         !self.0.is_empty() && self.0.iter().all(is_other)
     }
@@ -75,7 +76,7 @@ impl Jwks {
     /// Like [`Jwks::usable`], but skips shared secrets.
     pub(super) fn public(&self) -> Result<UsableKeys, String> {
         self.select("Ed25519, P-256, P-384 or RSA", |jwk| match jwk.algorithm()? {
-            Algorithm::Hs256 => Err("it is a shared secret, which only a file may hold".into()),
+            Algorithm::HS256 => Err("it is a shared secret, which only a file may hold".into()),
             _ => jwk.key(),
         })
     }
@@ -122,16 +123,14 @@ impl Jwk<'_> {
             return Err("it has a private part, `d`, which doesn't belong here".into());
         }
         let mut key = match algorithm {
-            Algorithm::EdDsa => VerificationKey::ed25519(&self.bytes("x")?),
-            Algorithm::Es256 => VerificationKey::p256(&self.point(32)?),
-            Algorithm::Es384 => VerificationKey::p384(&self.point(48)?),
-            Algorithm::Rs256
-            | Algorithm::Rs384
-            | Algorithm::Rs512
-            | Algorithm::Ps256
-            | Algorithm::Ps384
-            | Algorithm::Ps512 => VerificationKey::rsa(&self.bytes("n")?, &self.bytes("e")?),
-            Algorithm::Hs256 => VerificationKey::secret(&self.bytes("k")?),
+            Algorithm::EdDSA => VerificationKey::ed25519(&self.bytes("x")?),
+            Algorithm::ES256 => VerificationKey::p256(&self.point(32)?),
+            Algorithm::ES384 => VerificationKey::p384(&self.point(48)?),
+            Algorithm::HS256 => VerificationKey::secret(&self.bytes("k")?),
+            _ if OF_RSA.contains(&algorithm) => {
+                VerificationKey::rsa(&self.bytes("n")?, &self.bytes("e")?)
+            }
+            _ => return Err("its `alg` isn't supported".into()),
         }?;
         if self.member("alg").is_some() {
             key.algorithms = vec![algorithm];
@@ -155,11 +154,11 @@ impl Jwk<'_> {
     /// Finds the algorithm that the key names, or else the first one of its kind.
     fn algorithm(&self) -> Result<Algorithm, String> {
         let of_kind: &[Algorithm] = match (self.text("kty")?, self.text("crv")?) {
-            (Some("OKP"), Some("Ed25519")) => &[Algorithm::EdDsa],
-            (Some("EC"), Some("P-256")) => &[Algorithm::Es256],
-            (Some("EC"), Some("P-384")) => &[Algorithm::Es384],
-            (Some("RSA"), _) => &Algorithm::OF_RSA,
-            (Some("oct"), _) => &[Algorithm::Hs256],
+            (Some("OKP"), Some("Ed25519")) => &[Algorithm::EdDSA],
+            (Some("EC"), Some("P-256")) => &[Algorithm::ES256],
+            (Some("EC"), Some("P-384")) => &[Algorithm::ES384],
+            (Some("RSA"), _) => &OF_RSA,
+            (Some("oct"), _) => &[Algorithm::HS256],
             _ => return Err("its `kty` or `crv` is for no algorithm that is supported".into()),
         };
         if self.text("use")?.is_some_and(|purpose| purpose != "sig") {
@@ -172,8 +171,8 @@ impl Jwk<'_> {
             return Err("its `key_ops` don't have `verify`".into());
         }
         let Some(name) = self.text("alg")? else { return Ok(of_kind[0]) };
-        of_kind.iter().copied().find(|algorithm| algorithm.name() == name).ok_or_else(|| {
-            let names = Vec::from_iter(of_kind.iter().map(|algorithm| algorithm.name()));
+        algorithm::from_name(name).filter(|named| of_kind.contains(named)).ok_or_else(|| {
+            let names = Vec::from_iter(of_kind.iter().map(|algorithm| format!("{algorithm:?}")));
             format!("its `alg` isn't {}", names.join(" or "))
         })
     }

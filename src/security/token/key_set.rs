@@ -4,9 +4,9 @@ use std::io::ErrorKind::NotFound;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use jsonwebtoken::Algorithm;
 use rustix::io::Errno;
 
-use super::algorithm::Algorithm;
 use super::error::{KeyError, TokenError};
 use super::key_file::KeyFile;
 use super::public_key::VerificationKey;
@@ -128,43 +128,43 @@ mod tests {
     #[test]
     fn a_named_key_is_for_tokens_that_name_it() {
         let set = [named(1, "a"), named(2, "b"), ed("c")];
-        assert_eq!(n(&set, Algorithm::Hs256, Some("a")), Ok(1));
-        assert_eq!(n(&set, Algorithm::Hs256, Some("x")), Err(TokenError::UnknownKey));
-        assert_eq!(n(&set, Algorithm::EdDsa, Some("x")), Err(TokenError::UnknownKey));
+        assert_eq!(n(&set, Algorithm::HS256, Some("a")), Ok(1));
+        assert_eq!(n(&set, Algorithm::HS256, Some("x")), Err(TokenError::UnknownKey));
+        assert_eq!(n(&set, Algorithm::EdDSA, Some("x")), Err(TokenError::UnknownKey));
     }
 
     #[test]
     fn a_token_without_an_id_is_tried_with_each_key_up_to_a_number() {
         let few = [named(1, "a"), named(2, "b"), ed("c")];
-        assert_eq!(n(&few, Algorithm::Hs256, None), Ok(2));
-        assert_eq!(n(&few, Algorithm::EdDsa, None), Ok(1));
+        assert_eq!(n(&few, Algorithm::HS256, None), Ok(2));
+        assert_eq!(n(&few, Algorithm::EdDSA, None), Ok(1));
         let many = |n_keys| Vec::from_iter((0..n_keys).map(|byte| named(byte, &format!("{byte}"))));
-        assert_eq!(n(&many(16), Algorithm::Hs256, None), Ok(16));
-        assert_eq!(n(&many(17), Algorithm::Hs256, None), Err(TokenError::NoKeyId));
-        assert_eq!(n(&many(17), Algorithm::Hs256, Some("3")), Ok(1));
+        assert_eq!(n(&many(16), Algorithm::HS256, None), Ok(16));
+        assert_eq!(n(&many(17), Algorithm::HS256, None), Err(TokenError::NoKeyId));
+        assert_eq!(n(&many(17), Algorithm::HS256, Some("3")), Ok(1));
     }
 
     #[test]
     fn a_header_cannot_choose_another_algorithm_for_a_key() {
         let set = [named(1, "a"), ed("c")];
-        assert_eq!(n(&set, Algorithm::Hs256, Some("c")), Err(TokenError::WrongAlgorithm));
-        assert_eq!(n(&set, Algorithm::EdDsa, Some("a")), Err(TokenError::WrongAlgorithm));
-        assert_eq!(n(&set, Algorithm::Rs256, None), Err(TokenError::WrongAlgorithm));
+        assert_eq!(n(&set, Algorithm::HS256, Some("c")), Err(TokenError::WrongAlgorithm));
+        assert_eq!(n(&set, Algorithm::EdDSA, Some("a")), Err(TokenError::WrongAlgorithm));
+        assert_eq!(n(&set, Algorithm::RS256, None), Err(TokenError::WrongAlgorithm));
     }
 
     #[test]
     fn keys_without_a_name_may_have_signed_any() {
         let set = [secret(1), secret(2), named(3, "a")];
-        assert_eq!(n(&set, Algorithm::Hs256, None), Ok(3));
-        assert_eq!(n(&set, Algorithm::Hs256, Some("x")), Ok(2));
-        assert_eq!(n(&set, Algorithm::Hs256, Some("a")), Ok(3));
+        assert_eq!(n(&set, Algorithm::HS256, None), Ok(3));
+        assert_eq!(n(&set, Algorithm::HS256, Some("x")), Ok(2));
+        assert_eq!(n(&set, Algorithm::HS256, Some("a")), Ok(3));
     }
 
     /// As in two files of one provider, an older and a newer one.
     #[test]
     fn keys_with_the_same_id_are_all_tried() {
         let twice = [named(1, "a"), named(2, "a"), ed("a")];
-        assert_eq!(n(&twice, Algorithm::Hs256, Some("a")), Ok(2));
-        assert_eq!(n(&twice, Algorithm::EdDsa, Some("a")), Ok(1));
+        assert_eq!(n(&twice, Algorithm::HS256, Some("a")), Ok(2));
+        assert_eq!(n(&twice, Algorithm::EdDSA, Some("a")), Ok(1));
     }
 }

@@ -1,7 +1,7 @@
 //! Keys that verify tokens, each with its algorithms.
 
-use jsonwebtoken::DecodingKey;
 use jsonwebtoken::DecodingKeyKind::{RsaModulusExponent, SecretOrDer};
+use jsonwebtoken::{Algorithm, DecodingKey};
 use x509_parser::oid_registry::{
     OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_NIST_EC_P384, OID_PKCS1_RSAENCRYPTION,
     OID_SIG_ED25519,
@@ -10,7 +10,7 @@ use x509_parser::prelude::FromDer;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use super::algorithm::Algorithm;
+use super::algorithm::OF_RSA;
 
 /// The shortest secret that can't be guessed (RFC 7518, 3.2).
 const MIN_SECRET_BYTES: usize = 32;
@@ -42,14 +42,14 @@ impl VerificationKey {
         if point.len() != 32 {
             return Err("an Ed25519 key has 32 bytes".into());
         }
-        Ok(VerificationKey::new(Algorithm::EdDsa, DecodingKey::from_ed_der(point)))
+        Ok(VerificationKey::new(Algorithm::EdDSA, DecodingKey::from_ed_der(point)))
     }
 
     /// Takes an uncompressed point: the byte 4, then x and y.
     pub(super) fn p256(point: &[u8]) -> KeyResult {
         match point {
             [4, coordinates @ ..] if coordinates.len() == 64 => {
-                Ok(VerificationKey::new(Algorithm::Es256, DecodingKey::from_ec_der(point)))
+                Ok(VerificationKey::new(Algorithm::ES256, DecodingKey::from_ec_der(point)))
             }
             _ => Err("a P-256 key has to be an uncompressed point of 65 bytes".into()),
         }
@@ -59,7 +59,7 @@ impl VerificationKey {
     pub(super) fn p384(point: &[u8]) -> KeyResult {
         match point {
             [4, coordinates @ ..] if coordinates.len() == 96 => {
-                Ok(VerificationKey::new(Algorithm::Es384, DecodingKey::from_ec_der(point)))
+                Ok(VerificationKey::new(Algorithm::ES384, DecodingKey::from_ec_der(point)))
             }
             _ => Err("a P-384 key has to be an uncompressed point of 97 bytes".into()),
         }
@@ -79,7 +79,7 @@ impl VerificationKey {
             return Err("the RSA key's exponent is not one that can be used".into());
         }
         let key = DecodingKey::from_rsa_raw_components(modulus, exponent);
-        Ok(VerificationKey { algorithms: Algorithm::OF_RSA.to_vec(), kid: None, key })
+        Ok(VerificationKey { algorithms: OF_RSA.to_vec(), kid: None, key })
     }
 
     pub(super) fn secret(secret: &[u8]) -> KeyResult {
@@ -89,7 +89,7 @@ impl VerificationKey {
                 "a secret for HS256 has at least {MIN_SECRET_BYTES} bytes, not {n}"
             ));
         }
-        Ok(VerificationKey::new(Algorithm::Hs256, DecodingKey::from_secret(secret)))
+        Ok(VerificationKey::new(Algorithm::HS256, DecodingKey::from_secret(secret)))
     }
 
     /// Parses the DER of a PEM block `PUBLIC KEY`.
@@ -133,7 +133,6 @@ impl VerificationKey {
 
     /// Whether this key made `signature`, with `algorithm`, which is one of the key's own.
     pub(super) fn verifies(&self, algorithm: Algorithm, message: &str, signature: &str) -> bool {
-        let algorithm = algorithm.to_jsonwebtoken();
         jsonwebtoken::crypto::verify(signature, message.as_bytes(), &self.key, algorithm)
             .unwrap_or(false)
     }

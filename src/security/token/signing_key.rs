@@ -2,9 +2,8 @@
 
 use std::path::Path;
 
-use jsonwebtoken::EncodingKey;
+use jsonwebtoken::{Algorithm, EncodingKey};
 
-use super::algorithm::Algorithm;
 use super::error::KeyError;
 use super::form::Form;
 use super::key_file::{KeyFile, one_block, trimmed};
@@ -47,7 +46,7 @@ impl SigningKey {
 
 fn secret(secret: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
     VerificationKey::secret(secret)?;
-    Ok((Algorithm::Hs256, EncodingKey::from_secret(secret)))
+    Ok((Algorithm::HS256, EncodingKey::from_secret(secret)))
 }
 
 fn private_pem(pem: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
@@ -67,21 +66,21 @@ fn private_pem(pem: &[u8]) -> Result<(Algorithm, EncodingKey), String> {
     }
 
     let (algorithm, key) = if let Ok(key) = EncodingKey::from_ed_pem(pem) {
-        (Algorithm::EdDsa, key)
+        (Algorithm::EdDSA, key)
     } else if let Ok(key) = EncodingKey::from_ec_pem(pem) {
-        (Algorithm::Es256, key)
+        (Algorithm::ES256, key)
     } else if let Ok(key) = EncodingKey::from_rsa_pem(pem) {
-        (Algorithm::Rs256, key)
+        (Algorithm::RS256, key)
     } else {
         return Err("it is for none of Ed25519, P-256, RSA".into());
     };
 
     // Some keys fail only when they sign: those on another curve, and RSA keys that are too short.
-    match jsonwebtoken::crypto::sign(b"", &key, algorithm.to_jsonwebtoken()) {
+    match jsonwebtoken::crypto::sign(b"", &key, algorithm) {
         Ok(_signature) => Ok((algorithm, key)),
         Err(_) => Err(match algorithm {
-            Algorithm::Es256 => "its curve is not P-256".into(),
-            Algorithm::Rs256 => "it is not a valid RSA key of 2048 to 8192 bits".into(),
+            Algorithm::ES256 => "its curve is not P-256".into(),
+            Algorithm::RS256 => "it is not a valid RSA key of 2048 to 8192 bits".into(),
             _ => "it is not a valid key".to_owned(),
         }),
     }

@@ -5,9 +5,10 @@ use std::{fmt, ptr};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use jsonwebtoken::Algorithm;
 use serde_json::{Number, Value};
 
-use super::algorithm::Algorithm;
+use super::algorithm;
 use super::config::{MAX_LEEWAY, TokenConfig};
 use super::error::{KeyError, TokenError};
 use super::key_set::{FileKey, KeyFiles, candidates};
@@ -79,7 +80,7 @@ impl Verifier {
     /// Returns the key that has signed the token, unless it is a provider's.
     fn check_signature(&self, parts: &TokenParts<'_>) -> Result<Option<FileKey>, TokenError> {
         let algorithm =
-            Algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
+            algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
         let of_files = self.keys.get();
         let of_providers = Vec::from_iter(self.providers.iter().map(|provider| provider.get()));
         // Providers come first, so that a copy of their key in a file doesn't change who the caller is.
@@ -125,7 +126,7 @@ impl Verifier {
             return false;
         }
         // A key in PEM has no id, so only the signature shows that its tokens needn't wait for a provider.
-        Algorithm::from_name(&parts.header.alg).is_some_and(|it| it != Algorithm::Hs256)
+        algorithm::from_name(&parts.header.alg).is_some_and(|it| it != Algorithm::HS256)
             && self.check_signature(parts).is_err()
     }
 
