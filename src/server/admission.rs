@@ -13,6 +13,7 @@ use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use super::caller::Caller;
 use crate::log::{CatalogError, LogError, LogName};
+use crate::security::tls::CertificateSubject;
 use crate::security::{
     ANONYMOUS, AccessError, CredentialKind, Credentials, Guard, Identity, Login, LoginAttempt,
     LoginError, Session, Subject, UsableAccess, Users, bearer_token,
@@ -41,22 +42,12 @@ impl RequiredAccess {
     }
 }
 
-/// The client certificate that the TLS handshake has verified.
-#[derive(Clone, Debug)]
-pub(super) struct Certificate {
-    pub(super) subject: Arc<str>,
-    /// The whole name, by RFC 2253.
-    pub(super) whole_name: Arc<str>,
-    /// When the certificate expires, in Unix seconds.
-    pub(super) expires_at_s: u64,
-}
-
 /// What a connection tells about its client.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Remote<'a> {
     pub(super) protocol: &'static str,
     pub(super) address: Option<SocketAddr>,
-    pub(super) certificate: Option<&'a Certificate>,
+    pub(super) certificate: Option<&'a CertificateSubject>,
 }
 
 impl Remote<'_> {
@@ -245,11 +236,11 @@ pub(super) fn authorization(headers: &HeaderMap) -> Option<&[u8]> {
 }
 
 fn credentials<'a>(
-    certificate: Option<&'a Certificate>,
+    certificate: Option<&'a CertificateSubject>,
     bearer: Option<&'a str>,
 ) -> Credentials<'a> {
     Credentials {
-        certificate: certificate.map(|certificate| &*certificate.subject),
+        certificate: certificate.map(|certificate| &*certificate.name),
         certificate_expires_at_s: certificate.map(|certificate| certificate.expires_at_s),
         bearer,
     }

@@ -23,8 +23,8 @@ use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 use tokio_rustls::server::TlsStream;
 
+use super::admission::Admission;
 use super::admission::request_login::begin_login;
-use super::admission::{Admission, Certificate};
 use super::connection::accept_loop::ConnectionContext;
 use super::connection::head_deadline::{HeadDeadline, RequestTracker};
 use super::connection::incomplete_response::{ResettingStream, ResponseProgress};
@@ -40,7 +40,7 @@ use super::kafka::{self, Broker, Endpoint, SecurityProtocol};
 use super::limits::response_budget::OverflowLimit;
 use super::rejection_log::ClientAddress;
 use super::{MIN_HEADER_BYTES, ServerConfig, Shutdown};
-use crate::security::tls::{self, Alpn, TlsAcceptor};
+use crate::security::tls::{self, Alpn, CertificateSubject, TlsAcceptor};
 use crate::wire::coalesce::{Coalescer, TAG_LIST_BYTES};
 use crate::wire::read_deadline::{PrefaceDeadline, ReadDeadline};
 use crate::wire::shared_write::SharedWrite;
@@ -150,7 +150,7 @@ async fn handshake(
     stream: TcpStream,
     acceptor: TlsAcceptor,
     config: &ServerConfig,
-) -> Option<(TlsStream<QuickAck<TcpStream, LengthFrames<5>>>, Option<Certificate>)> {
+) -> Option<(TlsStream<QuickAck<TcpStream, LengthFrames<5>>>, Option<CertificateSubject>)> {
     let client = stream.peer_addr().ok()?;
     let stream = QuickAck::new(stream, tls_records());
     let accepted = acceptor.accept(stream, config.tls_handshake_timeout).await;
@@ -161,12 +161,7 @@ async fn handshake(
     let subject = subject
         .inspect_err(|error| tracing::warn!(%client, %error, "a client certificate is rejected"))
         .ok()?;
-    let certificate = subject.map(|subject| Certificate {
-        subject: subject.as_str().into(),
-        whole_name: subject.whole_name().into(),
-        expires_at_s: subject.expires_at_s(),
-    });
-    Some((stream, certificate))
+    Some((stream, subject))
 }
 
 /// Serves gRPC until the client closes the connection, a timeout expires, or the server stops. In the last case, the
@@ -186,7 +181,7 @@ pub(super) async fn serve_grpc(stream: TcpStream, calls: Arc<Calls>, context: Co
 async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
     stream: S,
     address: Option<ClientAddress>,
-    certificate: Option<Certificate>,
+    certificate: Option<CertificateSubject>,
     calls: Arc<Calls>,
     ConnectionContext { slots, config, shutdown }: ConnectionContext,
 ) {

@@ -2,15 +2,14 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use super::action::Action;
 use super::effect::Effect;
 use super::error::AccessListError;
 use super::model::{DEFAULT_MODEL, Model};
 use super::object::flaw_of;
-use super::policy::{Policy, Rule};
-use super::rules::Rules;
+use super::policy::Policy;
+use super::rules::{Decision, Rules};
 use super::wildcard::has_inner_star;
 use crate::security::reload::{FileSource, LiveValue, Reload};
 use crate::security::text::read_text;
@@ -36,16 +35,6 @@ struct AclFiles {
     limits: AclLimits,
 }
 
-/// The decision about a request, and the rule that led to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Decision {
-    /// Whether the request is allowed.
-    pub allowed: bool,
-    /// The rule that allows or denies the request. `None` if no rule matches it, or if a rule can't be evaluated; both
-    /// deny it.
-    pub rule: Option<Arc<Rule>>,
-}
-
 /// An access control list (ACL).
 pub struct AccessList {
     rules: LiveValue<AclFiles>,
@@ -64,8 +53,7 @@ impl AccessList {
     /// `*`. A deny rule wins.
     #[must_use]
     pub(crate) fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
-        let evaluation = self.rules.get().decide(subject, log, action);
-        Decision { allowed: evaluation.allowed, rule: evaluation.rule }
+        self.rules.get().decide(subject, log, action)
     }
 
     /// Like [`AccessList::decide`], for a server: an evaluation holds up no other task.

@@ -27,8 +27,8 @@ mod verdicts;
 mod wildcard;
 
 pub(crate) use access_list::AclLimits;
-pub(crate) use access_list::Decision;
 pub use access_list::{AccessList, AccessListConfig};
 pub(crate) use action::Action;
 pub(crate) use error::AccessListError;
 pub(crate) use object::object_of;
+pub(crate) use rules::Decision;

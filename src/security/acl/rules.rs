@@ -46,12 +46,14 @@ enum VerdictSource {
     Casbin(Box<Evaluator>),
 }
 
-/// The result of evaluating a request.
+/// The decision about a request, and the rule that led to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Evaluation {
-    pub(super) allowed: bool,
-    /// The rule that decided. `None` if no rule matches, or if one can't be evaluated; both deny.
-    pub(super) rule: Option<Arc<Rule>>,
+pub(crate) struct Decision {
+    /// Whether the request is allowed.
+    pub allowed: bool,
+    /// The rule that allows or denies the request. `None` if no rule matches it, or if a rule can't be evaluated; both
+    /// deny it.
+    pub rule: Option<Arc<Rule>>,
 }
 
 impl Rules {
@@ -80,7 +82,7 @@ impl Rules {
     }
 
     /// Decides whether `subject` may do this with the log of this name, and finds the rule that says so.
-    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Evaluation {
+    pub(super) fn decide(&self, subject: &str, log: &str, action: Action) -> Decision {
         let verdict = self.verdict(AclRequest { subject, object: log, action }, Evaluator::verdict);
         let rule = match verdict {
             AclVerdict::AllowedBy(index) | AclVerdict::DeniedBy(index) => {
@@ -88,7 +90,7 @@ impl Rules {
             }
             AclVerdict::NoRule | AclVerdict::Failed => None,
         };
-        Evaluation { allowed: matches!(verdict, AclVerdict::AllowedBy(_)), rule: rule.cloned() }
+        Decision { allowed: matches!(verdict, AclVerdict::AllowedBy(_)), rule: rule.cloned() }
     }
 
     /// Like [`Rules::decide`], for a server: an evaluation holds up no other task.
@@ -294,7 +296,7 @@ mod tests {
         let rules = rules(&[], "");
         for action in Action::ALL {
             for subject in ["root", "", "*"] {
-                assert_eq!(rules.decide(subject, "log", action), Evaluation::default());
+                assert_eq!(rules.decide(subject, "log", action), Decision::default());
             }
         }
     }

@@ -34,4 +34,4 @@ pub(crate) use server::{ServerTls, TlsFiles};
 pub(crate) use client::TlsConnector;
 pub(crate) use error::{AcceptError, ConnectError, SubjectError};
 pub(crate) use server::{Alpn, TlsAcceptor};
-pub(crate) use subject::peer_subject;
+pub(crate) use subject::{CertificateSubject, peer_subject};

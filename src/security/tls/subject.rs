@@ -1,6 +1,6 @@
 //! The subject of a client: the common name of its verified certificate.
 
-use std::fmt;
+use std::sync::Arc;
 
 use rustls::pki_types::CertificateDer;
 use tokio_rustls::server::TlsStream;
@@ -14,9 +14,12 @@ use super::SubjectError;
 /// case. It is never empty, and has no control characters.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct CertificateSubject {
-    name: String,
-    whole_name: String,
-    expires_at_s: u64,
+    /// The common name.
+    pub(crate) name: Arc<str>,
+    /// The whole name by RFC 2253, such as `CN=alice,O=Shop`.
+    pub(crate) whole_name: Arc<str>,
+    /// The last second in which the certificate is valid, in seconds since 1970.
+    pub(crate) expires_at_s: u64,
 }
 
 /// Returns the client's subject; `None` if it has no certificate, since none was required.
@@ -44,7 +47,7 @@ impl CertificateSubject {
             (Some(name), 0) => {
                 let not_after = certificate.validity().not_after.timestamp();
                 let expires_at_s = u64::try_from(not_after).unwrap_or(0);
-                let whole_name = whole_name(certificate.subject());
+                let whole_name = whole_name(certificate.subject()).into();
                 text(name).map(|name| CertificateSubject { name, whole_name, expires_at_s })
             }
             (first, n_more) => {
@@ -53,46 +56,17 @@ impl CertificateSubject {
             }
         }
     }
-
-    /// Returns the common name.
-    #[must_use]
-    pub(crate) fn as_str(&self) -> &str {
-        &self.name
-    }
-
-    /// The whole name by RFC 2253, such as `CN=alice,O=Shop`.
-    pub(crate) fn whole_name(&self) -> &str {
-        &self.whole_name
-    }
-
-    /// Returns the last second in which the certificate is valid, in seconds since 1970.
-    #[must_use]
-    pub(crate) const fn expires_at_s(&self) -> u64 {
-        self.expires_at_s
-    }
 }
 
 /// Reads a name in an encoding whose bytes are the text. With others, the names of two certificates could look the
 /// same.
-fn text(name: &AttributeTypeAndValue<'_>) -> Result<String, SubjectError> {
+fn text(name: &AttributeTypeAndValue<'_>) -> Result<Arc<str>, SubjectError> {
     let is_text = matches!(name.attr_value().tag(), Tag::Utf8String | Tag::PrintableString);
     let text = str::from_utf8(name.as_slice()).map_err(|_| SubjectError::BadName)?;
     if !is_text || text.is_empty() || text.chars().any(char::is_control) {
         return Err(SubjectError::BadName);
     }
-    Ok(text.to_owned())
-}
-
-impl fmt::Display for CertificateSubject {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.name)
-    }
-}
-
-impl AsRef<str> for CertificateSubject {
-    fn as_ref(&self) -> &str {
-        &self.name
-    }
+    Ok(text.into())
 }
 
 /// All other attributes are named by their object identifiers.

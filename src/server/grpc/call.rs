@@ -35,7 +35,8 @@ use super::rejections::AppendCall;
 use super::response_memory::ResponseMemory;
 use super::status::{of_denial, status, too_many_logins, with_code};
 use crate::error::StableCode;
-use crate::server::admission::{Admission, Certificate, Denial, Need, Remote, RequiredAccess};
+use crate::security::tls::CertificateSubject;
+use crate::server::admission::{Admission, Denial, Need, Remote, RequiredAccess};
 use crate::server::caller::{Caller, subject_of};
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget};
 use crate::server::rejection_log::{ClientAddress, RejectionLog};
@@ -71,7 +72,7 @@ pub(in crate::server) struct Calls {
 #[derive(Clone, Debug)]
 pub(in crate::server) struct GrpcClientInfo {
     pub(in crate::server) address: Option<ClientAddress>,
-    pub(in crate::server) certificate: Option<Certificate>,
+    pub(in crate::server) certificate: Option<CertificateSubject>,
     pub(in crate::server) long_calls: LongCalls,
     pub(in crate::server) overflow_limit: OverflowLimit,
 }

@@ -23,8 +23,9 @@ use super::problem::Problem;
 use super::request_error::RequestError;
 use super::resource::{Operation, Operations};
 use super::{coding, cors, path, registry, response_memory, welcome};
+use crate::security::tls::CertificateSubject;
 use crate::security::{AccessError, Session};
-use crate::server::admission::{Certificate, Need, Remote, RequiredAccess};
+use crate::server::admission::{Need, Remote, RequiredAccess};
 use crate::server::caller::{Caller, subject_of};
 use crate::server::connection::peer::Peer;
 use crate::server::rejection_log::ClientAddress;
@@ -35,7 +36,7 @@ use crate::telemetry::{Protocol, continue_from, note_answer, request_span};
 #[derive(Debug, Default)]
 pub(in crate::server) struct HttpClientInfo {
     pub(in crate::server) address: Option<ClientAddress>,
-    pub(in crate::server) certificate: Option<Certificate>,
+    pub(in crate::server) certificate: Option<CertificateSubject>,
     /// `None` over TLS: there the socket can't tell whether the client has disconnected, since its `close_notify` looks
     /// like any other data.
     pub(in crate::server) peer: Option<Peer>,

@@ -11,7 +11,8 @@ use super::broker::{Broker, Endpoint, Opened, PROTOCOL};
 use super::client_codecs::ClientCodecs;
 use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
 use crate::security::AccessError;
-use crate::server::admission::{Certificate, Need};
+use crate::security::tls::CertificateSubject;
+use crate::server::admission::Need;
 use crate::server::caller::Caller;
 use crate::service::audit::{Actor, Event};
 use crate::service::{LogHandle, Logs, ServiceError};
@@ -27,7 +28,7 @@ const CONCURRENT_LOOKUPS: usize = 30;
 pub(in crate::server) struct KafkaClientInfo {
     pub(in crate::server) address: SocketAddr,
     pub(in crate::server) endpoint: Endpoint,
-    pub(in crate::server) certificate: Option<Certificate>,
+    pub(in crate::server) certificate: Option<CertificateSubject>,
 }
 
 /// The context of one request, for its handler.

@@ -87,7 +87,7 @@ async fn subject(server: &Arc<ServerTls>, client: &Arc<ClientTls>) -> Option<Str
     let stream = accepted.ok()?;
     let _connected = connected.ok()?;
     let subject = peer_subject(&stream).expect("one name")?;
-    Some(subject.as_str().to_owned())
+    Some(subject.name.to_string())
 }
 
 #[tokio::test]

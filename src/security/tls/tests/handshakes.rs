@@ -45,7 +45,7 @@ async fn the_subject_of_a_client_is_its_common_name() {
         let mut pair = connect(&server, &client).await.expect("a connection");
         pair.talk().await;
         let subject = peer_subject(&pair.server).expect("one name").expect("a certificate");
-        assert_eq!(subject.as_str(), name);
+        assert_eq!(&*subject.name, name);
     }
 }
 

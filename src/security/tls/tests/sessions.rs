@@ -65,6 +65,6 @@ async fn a_client_is_out_once_its_ca_is() {
     assert!(rejected.server.expect("an error").to_string().contains("UnknownIssuer"));
     let client = dir.client(&ca, Some(&next.client("root")));
     let pair = connect(&server, &client).await.expect("the new CA is trusted");
-    assert_eq!(peer_subject(&pair.server).expect("a name").expect("one").as_str(), "root");
+    assert_eq!(&*peer_subject(&pair.server).expect("a name").expect("one").name, "root");
     open.talk().await;
 }

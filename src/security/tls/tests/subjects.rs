@@ -15,7 +15,7 @@ fn subject(names: &[(DnType, DnValue)]) -> Result<String, SubjectError> {
     }
     let key = KeyPair::generate().expect("a key");
     let certificate = params.self_signed(&key).expect("a certificate");
-    CertificateSubject::of(certificate.der()).map(|subject| subject.as_str().to_owned())
+    CertificateSubject::of(certificate.der()).map(|subject| subject.name.to_string())
 }
 
 fn common_name(value: impl Into<DnValue>) -> (DnType, DnValue) {
