@@ -112,18 +112,15 @@ impl Guard {
     pub fn new(config: GuardConfig) -> Guard {
         let GuardConfig { verifier, access_list, log_name, has_client_ca } = config;
         let demands_identity = verifier.is_some() || access_list.is_some() || has_client_ca;
-        let n_unauthenticated = AtomicU64::new(0);
-        let n_denied = AtomicU64::new(0);
-        let users = None;
         Guard {
             verifier,
-            users,
+            users: None,
             access_list,
             access_trust: None,
             log_name,
             demands_identity,
-            n_unauthenticated,
-            n_denied,
+            n_unauthenticated: AtomicU64::new(0),
+            n_denied: AtomicU64::new(0),
             warnings: WarningLimit::default(),
         }
     }

@@ -44,34 +44,29 @@ mod users;
 mod warning_limit;
 
 pub(crate) use access_error::{AccessError, CredentialKind};
-pub(crate) use acl::{AccessList, AccessListConfig};
-pub(crate) use acl::{AccessListError, AclLimits, object_of};
+pub(crate) use acl::{
+    AccessList, AccessListConfig, AccessListError, AclLimits, Action, Decision, object_of,
+};
 pub use file::FileError;
 pub(crate) use file::MAX_BYTES as MAX_FILE_BYTES;
-pub(crate) use guard::LoginAttempt;
-pub(crate) use guard::{Guard, GuardConfig};
+pub(crate) use guard::{Credentials, Guard, GuardConfig, LoginAttempt, bearer_token};
 pub(crate) use identity::Identity;
 pub(crate) use login::Login;
 pub(crate) use need::{Need, Resource};
 pub(crate) use operations::{check_stored_name, is_certificate_name};
 pub(crate) use reload::reload_every;
-pub(crate) use secret::read_shared_secret;
+pub(crate) use secret::{Secret, read_secret, read_shared_secret};
 pub(crate) use stored::{AccessTrust, UsableAccess};
-pub(crate) use subject::{ANONYMOUS, check_not_anonymous};
+pub(crate) use subject::{ANONYMOUS, Subject, check_not_anonymous, check_subject};
 pub(crate) use text::clean_pem;
 pub use tls::{ClientTls, ClientTlsOptions};
-pub(crate) use token::ProviderKeys;
-pub(crate) use token::{DEFAULT_LEEWAY, KeyError, TokenConfig, Verifier};
+pub(crate) use token::{
+    DEFAULT_LEEWAY, KeyError, MAX_TOKEN_BYTES, NewToken, ProviderKeys, SigningKey, TokenConfig,
+    TokenError, Unverified, Verifier, issue,
+};
 pub use users::PasswordError;
-pub(crate) use users::Users;
 pub(crate) use users::{
-    LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, new_credential,
-    new_salted_password, new_user, random, read_users_file,
+    LoginError, MAX_PASSWORD_BYTES, Password, ScramClient, ScramExchange, Session, Users,
+    new_credential, new_salted_password, new_user, random, read_users_file,
 };
 pub(crate) use warning_limit::WarningLimit;
-
-pub(crate) use acl::{Action, Decision};
-pub(crate) use guard::{Credentials, bearer_token};
-pub(crate) use secret::{Secret, read_secret};
-pub(crate) use subject::{Subject, check_subject};
-pub(crate) use token::{MAX_TOKEN_BYTES, NewToken, SigningKey, TokenError, Unverified, issue};

@@ -23,15 +23,12 @@ mod tests;
 mod validity;
 
 pub(crate) use ca_bundle::system_ca_bundle;
-pub(crate) use client::open;
 pub use client::{ClientTls, ClientTlsOptions};
+pub(crate) use client::{TlsConnector, open};
 pub use error::TlsError;
+pub(crate) use error::{AcceptError, ConnectError, SubjectError};
 pub use load::IdentityFiles;
 pub(crate) use load::Reloaded;
 pub(crate) use other_client::{NamedPem, client_config};
-pub(crate) use server::{ServerTls, TlsFiles};
-
-pub(crate) use client::TlsConnector;
-pub(crate) use error::{AcceptError, ConnectError, SubjectError};
-pub(crate) use server::{Alpn, TlsAcceptor};
+pub(crate) use server::{Alpn, ServerTls, TlsAcceptor, TlsFiles};
 pub(crate) use subject::{CertificateSubject, peer_subject};

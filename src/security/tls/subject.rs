@@ -109,8 +109,7 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     {
         return format!("{keyword}={}", escape(&String::from_utf8_lossy(value.data)));
     }
-    let encoded = value.to_der_vec().unwrap_or_default();
-    let digits = String::from_iter(encoded.iter().map(|byte| format!("{byte:02x}")));
+    let digits = const_hex::encode(value.to_der_vec().unwrap_or_default());
     format!("{}=#{digits}", keyword.unwrap_or(&identifier))
 }
 

@@ -1,6 +1,5 @@
 //! The period in which a chain of certificates is valid, and a warning if that isn't now.
 
-use std::fmt;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -52,8 +51,8 @@ impl Validity {
     }
 
     fn warning(self, now: i64) -> Option<String> {
-        let not_before = Time(self.not_before);
-        let not_after = Time(self.not_after);
+        let not_before = date(self.not_before);
+        let not_after = date(self.not_after);
         if now > self.not_after {
             Some(format!("expired at {not_after}: peers will reject it; replace it"))
         } else if now < self.not_before {
@@ -71,16 +70,9 @@ fn now() -> i64 {
     i64::try_from(since.as_secs()).unwrap_or(i64::MAX)
 }
 
-/// A time in Unix seconds, displayed as a date.
-struct Time(i64);
-
-impl fmt::Display for Time {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match Timestamp::from_second(self.0) {
-            Ok(time) => write!(f, "{time}"),
-            Err(_) => write!(f, "second {}", self.0),
-        }
-    }
+/// Writes a time in Unix seconds as a date.
+fn date(unix_s: i64) -> String {
+    Timestamp::from_second(unix_s).map_or_else(|_| format!("second {unix_s}"), |it| it.to_string())
 }
 
 #[cfg(test)]

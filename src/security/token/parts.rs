@@ -43,17 +43,19 @@ impl Header {
 
 impl TokenParts<'_> {
     pub(super) fn of(token: &str) -> Result<TokenParts<'_>, TokenError> {
-        if token.len() > MAX_TOKEN_BYTES {
-            return Err(TokenError::TooLong);
-        }
-        let (message, signature) = token.rsplit_once('.').ok_or(TokenError::Malformed)?;
-        let (header, claims) = message.split_once('.').ok_or(TokenError::Malformed)?;
-        if claims.contains('.') {
-            return Err(TokenError::Malformed);
-        }
+        let [header, claims, signature] = split(token)?;
+        let message = &token[..header.len() + 1 + claims.len()];
         let header = URL_SAFE_NO_PAD.decode(header).map_err(|_| TokenError::Malformed)?;
         Ok(TokenParts { header: Header::read(&header)?, message, claims, signature })
     }
+}
+
+/// Splits a token into its header, its claims and its signature.
+fn split(token: &str) -> Result<[&str; 3], TokenError> {
+    if token.len() > MAX_TOKEN_BYTES {
+        return Err(TokenError::TooLong);
+    }
+    Vec::from_iter(token.splitn(4, '.')).try_into().map_err(|_| TokenError::Malformed)
 }
 
 /// Whether a text has the parts and the header of a token, which no password has by chance.
@@ -77,11 +79,7 @@ impl Unverified {
     ///
     /// The token is too long, or isn't two JSON objects and a signature.
     pub(crate) fn read(token: &str) -> Result<Unverified, TokenError> {
-        if token.len() > MAX_TOKEN_BYTES {
-            return Err(TokenError::TooLong);
-        }
-        let parts: Vec<&str> = token.split('.').collect();
-        let [header, claims, _signature] = parts[..] else { return Err(TokenError::Malformed) };
+        let [header, claims, _signature] = split(token)?;
         let object = |part: &str, error| {
             let json = URL_SAFE_NO_PAD.decode(part).map_err(|_| error)?;
             read_object(&json).map_err(|_| error)
