@@ -68,7 +68,7 @@ impl RejectionLog {
             return;
         }
         let code = code.name();
-        let Some(n_suppressed) = self.admit(code) else { return };
+        let Some(n_suppressed) = self.limit.admit(code) else { return };
         let reason = shortened(reason);
         // Fields that are strings are printed with their control characters escaped.
         tracing::warn!(
@@ -85,7 +85,7 @@ impl RejectionLog {
 
     /// Warns of a request for an unknown host name, which may be one that the operator has yet to list.
     pub(super) fn warn_of_host(&self, client: Option<ClientAddress>, host: &str) {
-        let Some(n_suppressed) = self.admit("host") else { return };
+        let Some(n_suppressed) = self.limit.admit("host") else { return };
         tracing::warn!(
             client = client.map(|client| tracing::field::display(client.0)),
             host = shortened(host),
@@ -96,7 +96,7 @@ impl RejectionLog {
 
     /// Warns of a connection that is closed because its client has broken a rule.
     pub(super) fn warn_of_connection(&self, client: SocketAddr, client_id: &str, reason: &str) {
-        let Some(n_suppressed) = self.admit("connection") else { return };
+        let Some(n_suppressed) = self.limit.admit("connection") else { return };
         let protocol = self.protocol;
         let suppressed = (n_suppressed > 0).then_some(n_suppressed);
         let client_id = shortened(client_id);
@@ -107,7 +107,7 @@ impl RejectionLog {
     pub(super) fn warn_of_request(&self, request: &RejectedRequest<'_>) {
         let RejectedRequest { client, client_id, subject, method, code, resource, reason } =
             *request;
-        let Some(n_suppressed) = self.admit(&format!("{method} {code}")) else { return };
+        let Some(n_suppressed) = self.limit.admit(&format!("{method} {code}")) else { return };
         tracing::warn!(
             protocol = %self.protocol,
             %client,
@@ -121,11 +121,6 @@ impl RejectionLog {
             "{} is rejected",
             if method == "Produce" { "an append" } else { "a request" }
         );
-    }
-
-    /// If a warning may be written, returns how many were suppressed since the last one.
-    fn admit(&self, code: &str) -> Option<u64> {
-        self.limit.admit(code)
     }
 }
 

@@ -95,22 +95,16 @@ impl Call<'_> {
     /// Like [`Call::topic`], for a request that needs an existing topic. As in Kafka, an invalid name is reported as an
     /// unknown topic.
     pub(super) fn existing_topic(&self, topic: &str, need: Need) -> Result<LogName, Failure> {
-        self.topic(topic, need).map_err(|failure| match failure.code {
-            code::INVALID_TOPIC_EXCEPTION => {
-                Failure { code: code::UNKNOWN_TOPIC_OR_PARTITION, ..failure }
-            }
-            _ => failure,
+        self.topic(topic, need).map_err(|failure| {
+            failure.replacing(code::INVALID_TOPIC_EXCEPTION, code::UNKNOWN_TOPIC_OR_PARTITION)
         })
     }
 
     /// Like [`Call::existing_topic`], but fails unless this server is the leader.
     pub(super) fn led_topic(&self, topic: &str, need: Need) -> Result<LogName, Failure> {
         let name = self.existing_topic(topic, need)?;
-        self.set
-            .backend
-            .leading_term()
-            .map(|_| name)
-            .ok_or_else(|| code::NOT_LEADER_OR_FOLLOWER.into())
+        self.set.backend.leading_term().ok_or(code::NOT_LEADER_OR_FOLLOWER)?;
+        Ok(name)
     }
 
     /// Looks up the log of a partition. A quorum is asked only if this server's cached catalog doesn't have the log.

@@ -95,21 +95,13 @@ pub(super) fn of_transaction(error: ServiceError) -> Failure {
     if error.transaction_error().is_some() {
         return error.into();
     }
-    let failure = of_coordinator(error);
-    match failure.code {
-        code::INVALID_COMMIT_OFFSET_SIZE => {
-            Failure { code: code::COORDINATOR_NOT_AVAILABLE, ..failure }
-        }
-        _ => failure,
-    }
+    of_coordinator(error)
+        .replacing(code::INVALID_COMMIT_OFFSET_SIZE, code::COORDINATOR_NOT_AVAILABLE)
 }
 
 /// Adapts a failure to an API, or to an old version of one, that tells a zombie `INVALID_PRODUCER_EPOCH`.
 pub(super) fn without_producer_fenced(failure: Failure) -> Failure {
-    match failure.code {
-        code::PRODUCER_FENCED => Failure { code: code::INVALID_PRODUCER_EPOCH, ..failure },
-        _ => failure,
-    }
+    failure.replacing(code::PRODUCER_FENCED, code::INVALID_PRODUCER_EPOCH)
 }
 
 /// Maps an error to the codes of group requests. Clients retry `NOT_COORDINATOR` and `COORDINATOR_NOT_AVAILABLE`.
@@ -137,11 +129,7 @@ pub(super) fn of_committed_log(error: ServiceError) -> Failure {
 /// Maps an error to the codes of requests that manage topics. Clients send these to the controller, which is the
 /// leader.
 pub(super) fn of_controller(error: ServiceError) -> Failure {
-    let failure = Failure::from(error);
-    match failure.code {
-        code::NOT_LEADER_OR_FOLLOWER => Failure { code: code::NOT_CONTROLLER, ..failure },
-        _ => failure,
-    }
+    Failure::from(error).replacing(code::NOT_LEADER_OR_FOLLOWER, code::NOT_CONTROLLER)
 }
 
 #[cfg(test)]

@@ -50,6 +50,13 @@ impl ErrorCode {
     }
 }
 
+impl Failure {
+    /// The same failure with the code `new`, if it has the code `old`.
+    pub(crate) fn replacing(self, old: ErrorCode, new: ErrorCode) -> Failure {
+        if self.code == old { Failure { code: new, ..self } } else { self }
+    }
+}
+
 const SERVER_FAULTS: [ErrorCode; 6] = [
     BROKER_NOT_AVAILABLE,
     COORDINATOR_NOT_AVAILABLE,
