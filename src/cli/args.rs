@@ -20,6 +20,8 @@ use super::commands::pack::PackArgs;
 use super::commands::read::ReadArgs;
 use super::commands::repair::RepairArgs;
 use super::commands::restore::RestoreArgs;
+#[cfg(feature = "program")]
+use super::commands::top::TopArgs;
 use super::commands::topics::TopicsArgs;
 use super::commands::transactions::TransactionsArgs;
 use super::commands::truncate::TruncateArgs;
@@ -27,6 +29,7 @@ use super::commands::verify::VerifyArgs;
 use super::parsing::log_target::LogTarget;
 use super::parsing::partition_args::PartitionArgs;
 use super::parsing::place_flags::{DEFAULT_DIR, LOGIN_FLAGS};
+use super::parsing::server_args::ServerArgs;
 use super::parsing::settings::home;
 use super::parsing::typed_flags::TypedFlags;
 use super::parsing::{log_alias, retry_help};
@@ -35,7 +38,7 @@ use super::reporting::logging::{LogFormat, RECOVERY, ROLLBACK};
 use super::reporting::output::OutputFormat;
 use super::reporting::suggestions::{PlaceFlags, Scope};
 use super::reporting::topic_notes::SHOWS_ALL;
-use super::server_commands::{ServerCommand, WatchCommand};
+use super::server_commands::ServerCommand;
 use crate::log::{LogChoice, LogName};
 
 const EXAMPLES: &str = "\
@@ -125,8 +128,8 @@ pub(crate) enum Command {
     DumpIndex(DumpIndexArgs),
     #[command(mut_args = retry_help::of_info)]
     Info(InfoArgs),
-    #[command(flatten)]
-    Watch(WatchCommand),
+    #[cfg(feature = "program")]
+    Top(TopArgs),
     Verify(VerifyArgs),
     Repair(RepairArgs),
     Truncate(TruncateArgs),
@@ -180,39 +183,24 @@ impl Cli {
 
     /// Whether the command prints what a directory holds. `verify` judges the directory by itself.
     pub(crate) fn shows_directory(&mut self) -> bool {
-        let server = match &mut self.command {
-            Command::DumpIndex(_) => return true,
-            Command::Read(args) => &args.server,
-            Command::Info(args) => &args.server,
-            _ if !self.only_shows => return false,
-            Command::Logs(args) => &*args.server_mut(),
-            Command::Topics(args) => &*args.server_mut(),
-            Command::Cursors(args) => &*args.server_mut(),
-            Command::Groups(args) => &*args.server_mut(),
-            Command::Transactions(args) => &*args.server_mut(),
-            _ => return false,
-        };
-        server.server.is_none()
+        match self.command {
+            Command::DumpIndex(_) => true,
+            Command::Read(_) | Command::Info(_) => self.command.uses_segments(),
+            _ => self.only_shows && self.command.server_mut().is_some_and(|it| it.server.is_none()),
+        }
     }
 
     /// Reports typed flags that the command doesn't use. The commands report those that depend on their own flags.
     pub(crate) fn note_unused_flags(&mut self, context: &Context) {
-        let server = match &mut self.command {
-            Command::Append(args) => &args.server,
-            Command::Read(args) => &args.server,
-            Command::Info(args) => &args.server,
-            Command::Truncate(args) => &args.server,
-            Command::Logs(args) => &*args.server_mut(),
-            Command::Topics(args) => &*args.server_mut(),
-            Command::Cursors(args) => &*args.server_mut(),
-            Command::Groups(args) => &*args.server_mut(),
-            Command::Transactions(args) => &*args.server_mut(),
+        match &self.command {
             Command::Verify(args) if args.all && self.typed.has("--log") => {
                 return context.note("--all checks every log, not only the one that --log names");
             }
-            _ => return,
-        };
-        if server.server.is_none() {
+            // Its source may also be Kafka, which uses `--retry-for`.
+            Command::Backup(_) => return,
+            _ => {}
+        }
+        if self.command.server_mut().is_some_and(|it| it.server.is_none()) {
             let mut flags = LOGIN_FLAGS.to_vec();
             if !matches!(self.command, Command::Append(_)) && !self.typed.has("--schema-registry") {
                 flags.push("--retry-for");
@@ -226,20 +214,32 @@ impl Command {
     /// Removes the other logs that flags, environment or configuration file name, so that the command uses `target`.
     pub(crate) fn choose(&mut self, target: LogTarget) {
         match self {
-            Command::Watch(command) => command.choose(target),
+            #[cfg(feature = "program")]
+            Command::Top(args) => args.choose(target),
             Command::Bench(args) => args.choose(target),
             _ if target != LogTarget::Directory => {}
-            Command::Append(args) => args.server.server = None,
-            Command::Read(args) => args.server.server = None,
-            Command::Info(args) => args.server.server = None,
-            Command::Backup(args) => args.server.server = None,
-            Command::Truncate(args) => args.server.server = None,
-            Command::Logs(args) => args.server_mut().server = None,
-            Command::Topics(args) => args.server_mut().server = None,
-            Command::Cursors(args) => args.server_mut().server = None,
-            Command::Groups(args) => args.server_mut().server = None,
-            Command::Transactions(args) => args.server_mut().server = None,
-            _ => {}
+            other => {
+                if let Some(flags) = other.server_mut() {
+                    flags.server = None;
+                }
+            }
+        }
+    }
+
+    /// The flags for a server, of the commands that work on either that or a directory.
+    fn server_mut(&mut self) -> Option<&mut ServerArgs> {
+        match self {
+            Command::Append(args) => Some(&mut args.server),
+            Command::Read(args) => Some(&mut args.server),
+            Command::Info(args) => Some(&mut args.server),
+            Command::Backup(args) => Some(&mut args.server),
+            Command::Truncate(args) => Some(&mut args.server),
+            Command::Logs(args) => Some(args.server_mut()),
+            Command::Topics(args) => Some(args.server_mut()),
+            Command::Cursors(args) => Some(args.server_mut()),
+            Command::Groups(args) => Some(args.server_mut()),
+            Command::Transactions(args) => Some(args.server_mut()),
+            _ => None,
         }
     }
 
@@ -249,7 +249,8 @@ impl Command {
             Command::Append(args) => args.server.server.is_none(),
             Command::Read(args) => args.server.server.is_none(),
             Command::Info(args) => args.server.server.is_none(),
-            Command::Watch(command) => command.uses_segments(),
+            #[cfg(feature = "program")]
+            Command::Top(args) => args.is_of_directory(),
             Command::Truncate(args) => args.server.server.is_none(),
             Command::DumpIndex(_) | Command::Verify(_) | Command::Repair(_) => true,
             _ => false,
@@ -289,7 +290,8 @@ impl Command {
             Command::Verify(args) => Some((&mut args.topic, &mut args.partition)),
             Command::Repair(args) => Some((&mut args.topic, &mut args.partition)),
             Command::DumpIndex(args) => Some((&mut args.topic, &mut args.partition)),
-            Command::Watch(command) => Some(command.partition_mut()),
+            #[cfg(feature = "program")]
+            Command::Top(args) => Some((&mut args.topic, &mut args.partition)),
             _ => None,
         }
     }

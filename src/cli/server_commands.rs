@@ -13,22 +13,12 @@ use super::commands::dev::{self, DevArgs};
 use super::commands::promote::{self, PromoteArgs};
 use super::commands::serve::{self, ServeArgs};
 use super::commands::token::{self, TokenArgs};
-use super::commands::top::{self, TopArgs};
 use super::commands::users::{self, UsersArgs};
-use super::parsing::log_target::LogTarget;
-use super::parsing::partition_args::PartitionArgs;
 use super::parsing::settings::{ConfigFile, Settings};
 use super::parsing::typed_flags::TypedFlags;
 use super::reporting::context::Context;
 use super::reporting::exit::Exit;
 use super::reporting::streams::IgnoringClosedPipe;
-use crate::log::LogName;
-
-/// The subcommand that the manual page lists among those that read.
-#[derive(Subcommand, Debug)]
-pub(crate) enum WatchCommand {
-    Top(TopArgs),
-}
 
 /// The subcommands that the manual page lists after those for a directory.
 #[derive(Subcommand, Debug)]
@@ -42,29 +32,6 @@ pub(crate) enum ServerCommand {
     Token(TokenArgs),
     Acl(AclArgs),
     Certs(CertsArgs),
-}
-
-impl WatchCommand {
-    /// Removes the logs other than `target`.
-    pub(crate) fn choose(&mut self, target: LogTarget) {
-        let WatchCommand::Top(args) = self;
-        args.choose(target);
-    }
-
-    pub(crate) const fn partition_mut(&mut self) -> (&mut Option<LogName>, &mut PartitionArgs) {
-        let WatchCommand::Top(args) = self;
-        (&mut args.topic, &mut args.partition)
-    }
-
-    pub(crate) const fn uses_segments(&self) -> bool {
-        let WatchCommand::Top(args) = self;
-        args.is_of_directory()
-    }
-
-    pub(crate) fn run(self, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
-        let WatchCommand::Top(args) = self;
-        top::run(args, context, out)
-    }
 }
 
 impl ServerCommand {
