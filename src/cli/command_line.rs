@@ -149,7 +149,10 @@ fn complete(
     let alias = log_alias::typed(matches)?;
     let is_log_typed =
         alias.is_some() || matches.value_source("log") == Some(ValueSource::CommandLine);
-    cli.names_log = is_log_typed || TypedFlags::of(matches).has("--topic");
+    let action = matches.subcommand().and_then(|(_, matches)| matches.subcommand_name());
+    cli.only_shows = matches!(action, Some("list" | "describe"));
+    cli.typed = TypedFlags::of(matches);
+    cli.names_log = is_log_typed || cli.typed.has("--topic");
     cli.global.log = alias.or(cli.global.log.take());
     if let Command::Restore(args) = &mut cli.command {
         // As for a backup, a default must not leave logs out.
@@ -163,45 +166,39 @@ fn complete(
         cli.global.log = None;
     }
 
-    if let Command::Logs(args) = &mut cli.command {
-        args.keep_only_given(matches);
-    }
-    if let Command::Topics(args) = &mut cli.command {
-        args.keep_only_given(matches);
-    }
     choose_logs(&mut cli, matches)?;
     choose_target(&mut cli, target);
 
-    if let Command::Backup(args) = &mut cli.command {
-        // A default for other commands, from the environment or a file, must not leave logs out of a backup.
-        if !is_log_typed {
-            cli.global.log = None;
+    match &mut cli.command {
+        Command::Append(args) => {
+            args.typed.clone_from(&cli.typed);
+            args.note_environment(matches);
+            guess_input(args, words)?;
         }
-        args.only.clone_from(&cli.global.log);
-        #[cfg(feature = "program")]
-        args.check_source(matches)?;
-    }
-
-    record_typed_flags(&mut cli, matches);
-    if let Command::Pack(args) = &mut cli.command {
-        args.only.clone_from(&cli.global.log);
-    }
-    if let Command::Restore(args) = &mut cli.command
-        && let Some(target) = args.target.take()
-    {
-        if matches.value_source("dir") == Some(ValueSource::CommandLine) {
-            return Err(Failure::usage("DIR and --dir name two directories")
-                .hint("leave one out")
-                .into());
+        Command::Read(args) => args.typed.clone_from(&cli.typed),
+        Command::Logs(args) => args.keep_only_given(&cli.typed),
+        Command::Topics(args) => args.keep_only_given(&cli.typed),
+        Command::Backup(args) => {
+            // A default for other commands, from the environment or a file, must not leave logs out of a backup.
+            if !is_log_typed {
+                cli.global.log = None;
+            }
+            args.only.clone_from(&cli.global.log);
+            #[cfg(feature = "program")]
+            args.check_source(matches)?;
         }
-        cli.global.dir = target;
-    }
-    if let Command::Append(args) = &mut cli.command {
-        args.note_environment(matches);
-        guess_input(args, words)?;
-    }
-    if let Command::Server(subcommand) = &mut cli.command {
-        subcommand.note_settings(command, matches, file);
+        Command::Pack(args) => args.only.clone_from(&cli.global.log),
+        Command::Restore(args) => {
+            if let Some(target) = args.target.take() {
+                if matches.value_source("dir") == Some(ValueSource::CommandLine) {
+                    let failure = Failure::usage("DIR and --dir name two directories");
+                    return Err(failure.hint("leave one out").into());
+                }
+                cli.global.dir = target;
+            }
+        }
+        Command::Server(subcommand) => subcommand.note_settings(command, matches, file),
+        _ => {}
     }
 
     cli.place = find_place(&cli, matches, target);
@@ -210,20 +207,20 @@ fn complete(
 
 /// Leaves the command a topic, one log or neither, of what `--topic`, `--partition` and `--log` name.
 fn choose_logs(cli: &mut Cli, matches: &ArgMatches) -> Result<(), Failure> {
-    drop_configured_topic(&mut cli.command, matches);
+    drop_configured_topic(&mut cli.command, &cli.typed);
     if let Some(topic) = cli.command.topic_mut() {
         log_target::choose_log_or_topic(matches, &mut cli.global.log, topic)?;
     }
     let Some((topic, partition)) = cli.command.partition_mut() else { return Ok(()) };
-    partition.narrow(topic, &mut cli.global.log, &TypedFlags::of(matches))
+    partition.narrow(topic, &mut cli.global.log, &cli.typed)
 }
 
 /// Drops a topic from the configuration file where it mustn't count: it would narrow `verify --all`, and let a bare
 /// `repair --accept-loss` discard its records.
-fn drop_configured_topic(command: &mut Command, matches: &ArgMatches) {
+fn drop_configured_topic(command: &mut Command, typed: &TypedFlags) {
     match command {
         Command::Verify(args) if args.all => args.topic = None,
-        Command::Repair(args) if !TypedFlags::of(matches).has("--topic") => args.topic = None,
+        Command::Repair(args) if !typed.has("--topic") => args.topic = None,
         _ => {}
     }
 }
@@ -236,18 +233,6 @@ fn find_place(cli: &Cli, matches: &ArgMatches, target: LogTarget) -> PlaceFlags 
         let root = cli.global.context().root;
         place_flags::of_directory(matches, &root, cli.configured_server.is_some())
     })
-}
-
-/// Tells the commands which flags were given, where their values don't show that.
-fn record_typed_flags(cli: &mut Cli, matches: &ArgMatches) {
-    cli.typed = TypedFlags::of(matches);
-    let action = matches.subcommand().and_then(|(_, matches)| matches.subcommand_name());
-    cli.only_shows = matches!(action, Some("list" | "describe"));
-    match &mut cli.command {
-        Command::Append(args) => args.typed.clone_from(&cli.typed),
-        Command::Read(args) => args.typed.clone_from(&cli.typed),
-        _ => {}
-    }
 }
 
 /// Leaves the command only the directory or the server that it has to use.

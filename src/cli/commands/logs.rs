@@ -4,11 +4,12 @@ pub(super) mod forecast;
 
 use std::io::{self, Write};
 
-use clap::{ArgMatches, Args, Subcommand};
+use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::SettingsArgs;
+use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
@@ -251,13 +252,11 @@ impl LogsArgs {
     }
 
     /// Drops the settings that come from a configuration file.
-    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
-        let leaf = matches.subcommand().and_then(|(_, logs)| logs.subcommand());
+    pub(crate) fn keep_only_given(&mut self, typed: &TypedFlags) {
         if let LogsCommand::Create { settings, .. } | LogsCommand::Set { settings, .. } =
             &mut self.command
-            && let Some((_, matches)) = leaf
         {
-            settings.keep_only_given(matches);
+            settings.keep_only_given(typed);
         }
     }
 }

@@ -1,8 +1,8 @@
 //! The flags for the settings of a log or a topic.
 
-use clap::parser::ValueSource;
-use clap::{ArgMatches, Args};
+use clap::Args;
 
+use super::typed_flags::TypedFlags;
 use crate::log::{LogSettings, SettingKey, SettingsChange};
 use crate::text::settings::{parse_lag, parse_retain_age, parse_retain_bytes_flag};
 use crate::text::values::parse_bytes;
@@ -98,20 +98,20 @@ impl SettingsArgs {
     }
 
     /// Drops settings that come from a configuration file: they are a server's, and not meant to be stored.
-    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
+    pub(crate) fn keep_only_given(&mut self, typed: &TypedFlags) {
         for key in SettingKey::ALL {
-            let (id, setting) = match key {
-                SettingKey::RetainAge => ("retain_age", &mut self.retain_age),
-                SettingKey::RetainBytes => ("retain_bytes", &mut self.retain_bytes),
-                SettingKey::SegmentBytes => ("segment_bytes", &mut self.segment_bytes),
-                SettingKey::MaxRecordBytes => ("max_record_bytes", &mut self.max_record_bytes),
-                SettingKey::Compact => ("compact", &mut self.compact),
-                SettingKey::Compress => ("compress", &mut self.compress),
-                SettingKey::CompactMinLag => ("compact_min_lag", &mut self.compact_min_lag),
-                SettingKey::CompactMaxLag => ("compact_max_lag", &mut self.compact_max_lag),
-                SettingKey::RetainDeletes => ("retain_deletes", &mut self.retain_deletes),
+            let (flag, setting) = match key {
+                SettingKey::RetainAge => ("--retain-age", &mut self.retain_age),
+                SettingKey::RetainBytes => ("--retain-bytes", &mut self.retain_bytes),
+                SettingKey::SegmentBytes => ("--segment-bytes", &mut self.segment_bytes),
+                SettingKey::MaxRecordBytes => ("--max-record-bytes", &mut self.max_record_bytes),
+                SettingKey::Compact => ("--compact", &mut self.compact),
+                SettingKey::Compress => ("--compress", &mut self.compress),
+                SettingKey::CompactMinLag => ("--compact-min-lag", &mut self.compact_min_lag),
+                SettingKey::CompactMaxLag => ("--compact-max-lag", &mut self.compact_max_lag),
+                SettingKey::RetainDeletes => ("--retain-deletes", &mut self.retain_deletes),
             };
-            if matches.value_source(id) != Some(ValueSource::CommandLine) {
+            if !typed.has(flag) {
                 *setting = None;
             }
         }

@@ -1,13 +1,13 @@
 //! The subcommands, flags and help of `topics`.
 
-use clap::parser::ValueSource;
-use clap::{ArgMatches, Args, Subcommand, ValueEnum};
+use clap::{Args, Subcommand, ValueEnum};
 
 #[cfg(feature = "program")]
 use super::restore::RestoreArgs;
 use crate::cli::parsing::name_pattern::NamePattern;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::SettingsArgs;
+use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::log::LogName;
 
 const DETAILS: &str = "\
@@ -137,21 +137,15 @@ impl TopicsArgs {
     }
 
     /// Drops the values to store that come from a configuration file.
-    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
-        let leaf = matches.subcommand().and_then(|(_, topics)| topics.subcommand());
-        #[cfg(feature = "program")]
-        if let TopicsCommand::Restore(args) = &mut self.command
-            && let Some((_, matches)) = leaf
-        {
-            args.keep_only_given(matches);
-        }
-        if let TopicsCommand::Create(shape) | TopicsCommand::Set { shape, .. } = &mut self.command
-            && let Some((_, matches)) = leaf
-        {
-            shape.settings.keep_only_given(matches);
-            if matches.value_source("partitions") != Some(ValueSource::CommandLine) {
-                shape.partitions = None;
+    pub(crate) fn keep_only_given(&mut self, typed: &TypedFlags) {
+        match &mut self.command {
+            TopicsCommand::Create(shape) | TopicsCommand::Set { shape, .. } => {
+                shape.settings.keep_only_given(typed);
+                shape.partitions = shape.partitions.filter(|_| typed.has("--partitions"));
             }
+            #[cfg(feature = "program")]
+            TopicsCommand::Restore(args) => args.keep_only_given(typed),
+            _ => {}
         }
     }
 }

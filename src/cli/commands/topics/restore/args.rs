@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::parser::ValueSource;
-use clap::{ArgGroup, ArgMatches, Args};
+use clap::{ArgGroup, Args};
 
 use super::bucket::BucketArgs;
 use crate::backup::restore::Options;
@@ -12,6 +11,7 @@ use crate::cli::commands::restore::source::parse_id;
 use crate::cli::parsing::gap_args::GapArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::settings_args::{Setting, age, retained_bytes};
+use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::log::copies::restore::source::Alterations;
 use crate::log::{LogId, LogName, SettingKey, SettingsChange};
 use crate::records::partitioner::Partitioner;
@@ -160,13 +160,8 @@ impl RestoreArgs {
     }
 
     /// Drops limits that come from a configuration file, since they are a server's.
-    pub(crate) fn keep_only_given(&mut self, matches: &ArgMatches) {
-        for (id, setting) in
-            [("retain_age", &mut self.retain_age), ("retain_bytes", &mut self.retain_bytes)]
-        {
-            if matches.value_source(id) != Some(ValueSource::CommandLine) {
-                *setting = None;
-            }
-        }
+    pub(crate) fn keep_only_given(&mut self, typed: &TypedFlags) {
+        self.retain_age = self.retain_age.filter(|_| typed.has("--retain-age"));
+        self.retain_bytes = self.retain_bytes.filter(|_| typed.has("--retain-bytes"));
     }
 }
