@@ -1,6 +1,6 @@
 //! Finds the logs that `--log` or `--topic` names in a directory.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use super::{log_dir, log_files, rescue};
 use crate::cli::reporting::context::Context;
@@ -12,36 +12,21 @@ use crate::log::{
     CatalogError, CatalogReader, Log, LogConfig, LogEntry, LogError, LogName, LogSet, Purpose,
 };
 
-/// Points the context at the segments of its log.
-pub(crate) fn locate(context: &mut Context) -> anyhow::Result<()> {
+/// Points the context at the segments of its log. `find_dir` decides how much of a named log may be missing.
+pub(crate) fn locate(
+    context: &mut Context,
+    find_dir: fn(&CatalogReader, &LogEntry) -> Result<PathBuf, LogError>,
+) -> anyhow::Result<()> {
     if !context.log.is_default() {
         let (catalog, entry) = find(&context.root, &context.log)?;
-        context.dir = catalog.locate(&entry)?;
-    }
-    Ok(())
-}
-
-/// Like [`locate`], also for a log that has lost all of its segments.
-pub(crate) fn locate_for_repair(context: &mut Context) -> anyhow::Result<()> {
-    if !context.log.is_default() {
-        let (catalog, entry) = find(&context.root, &context.log)?;
-        context.dir = catalog.locate_for_repair(&entry)?;
-    }
-    Ok(())
-}
-
-/// Like [`locate`], for a command that itself reports a log whose directory is missing.
-pub(crate) fn locate_even_if_missing(context: &mut Context) -> anyhow::Result<()> {
-    if !context.log.is_default() {
-        let (catalog, entry) = find(&context.root, &context.log)?;
-        context.dir = catalog.path_of(&entry);
+        context.dir = find_dir(&catalog, &entry)?;
     }
     Ok(())
 }
 
 /// Like [`locate`], but also finds the log of a damaged catalog, for a command that only prints records.
 pub(crate) fn locate_to_print(context: &mut Context) -> anyhow::Result<()> {
-    locate(context).or_else(|error| {
+    locate(context, CatalogReader::locate).or_else(|error| {
         let find =
             |reader: CatalogReader| reader.locate(reader.load().ok()?.get(&context.log).ok()?).ok();
         context.dir = rescue::by_folders(&context.root).and_then(find).ok_or(error)?;
