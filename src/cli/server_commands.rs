@@ -67,7 +67,7 @@ impl ServerCommand {
 
     pub(crate) fn run(self, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
         match self {
-            ServerCommand::Serve(args) => serve::run(*args, context, out),
+            ServerCommand::Serve(args) => serve::run(*args, None, context, out),
             ServerCommand::Dev(args) => dev::run(args, context, out),
             ServerCommand::Cluster(args) => {
                 cluster::run(args, context, &mut IgnoringClosedPipe::new(out))

@@ -165,8 +165,8 @@ fn serve(
     } else {
         Box::new(stderr())
     };
-    let served = serve::run_embedded(server, &supervisor.embedding(), context, &mut addresses);
-    served.map_err(suggest_free_ports)
+    let served = serve::run(server, Some(&supervisor.embedding()), context, &mut addresses);
+    served.map(drop).map_err(suggest_free_ports)
 }
 
 /// Adds the easiest way out to the hint for a default port that is taken.

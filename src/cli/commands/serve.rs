@@ -64,27 +64,8 @@ pub(crate) use self::args::ServeArgs;
 pub(super) use self::embedding::{DevMode, Embedding, ReadyAddresses};
 pub(super) use self::interface::CANNOT_LISTEN;
 
-/// Serves until a signal comes, then shuts down gracefully.
+/// Checks the flags, listens, and serves until a signal comes, or until the `embedding` asks for the shutdown.
 pub(crate) fn run(
-    args: ServeArgs,
-    context: &Context,
-    out: &mut impl Write,
-) -> anyhow::Result<Exit> {
-    start(args, None, context, out)
-}
-
-/// Serves until the `embedding` asks for the shutdown.
-pub(super) fn run_embedded(
-    args: ServeArgs,
-    embedding: &Embedding,
-    context: &Context,
-    out: &mut impl Write,
-) -> anyhow::Result<()> {
-    start(args, Some(embedding), context, out).map(drop)
-}
-
-/// Checks the flags, listens, and serves.
-fn start(
     args: ServeArgs,
     embedding: Option<&Embedding>,
     context: &Context,
@@ -176,7 +157,7 @@ async fn serve(
 ) -> anyhow::Result<Exit> {
     let (trigger, mut shutdown) = match embedding {
         Some(embedding) => {
-            start_without_signal(config.protection.clone());
+            start_reloading(config.protection.clone(), Notifier::default(), None);
             (embedding.trigger.clone(), embedding.shutdown.clone())
         }
         None => watch_signals(&config.protection, notifier)?,
@@ -185,7 +166,7 @@ async fn serve(
     let metrics = Arc::new(Metrics::new());
     watch(&metrics, &config.protection);
     let progress = ProgressNote::default();
-    let scrub = Arc::new(ScrubState::load(&context.dir, args.scrub.interval(), node.is_some()));
+    let scrub = Arc::new(ScrubState::load(&context.dir, args.scrub.scrub_interval, node.is_some()));
     let health_state = watch_health(args, &config.protection, &scrub, &metrics);
     let logs = LogRegistry::starting(progress.clone(), node.is_some());
     let logs = Arc::new(logs.with_health(Arc::clone(&health_state)));
@@ -312,9 +293,11 @@ fn watch_signals(
     notifier: &Notifier,
 ) -> Result<(ShutdownTrigger, Shutdown), Failure> {
     let (trigger, shutdown) = server::shutdown();
-    server::watch_signals(trigger.clone(), streams::flush_stderr)
-        .and_then(|()| start_reloading(protection.clone(), notifier.clone()))
+    // Catch SIGHUP even if there are no files to reload, because by default it would end the process.
+    let hangup = server::watch_signals(trigger.clone(), streams::flush_stderr)
+        .and_then(|()| signal(SignalKind::hangup()))
         .map_err(|error| failed("watch for signals", &error))?;
+    start_reloading(protection.clone(), notifier.clone(), Some(hangup));
     Ok((trigger, shutdown))
 }
 
@@ -527,19 +510,8 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// The users are checked more often, so that a removed user's connections have ended within a second.
 const USERS_PERIOD: Duration = Duration::from_millis(250);
 
-/// Starts the checks. They end with the runtime.
-fn start_reloading(protection: Protection, notifier: Notifier) -> io::Result<()> {
-    // Catch the signal even if there are no such files, because by default it would end the process.
-    spawn(protection, notifier, Some(signal(SignalKind::hangup())?));
-    Ok(())
-}
-
-/// Starts only the regular checks, for a server whose caller handles the signals.
-fn start_without_signal(protection: Protection) {
-    spawn(protection, Notifier::default(), None);
-}
-
-fn spawn(protection: Protection, notifier: Notifier, mut hangup: Option<Signal>) {
+/// Starts the checks, which end with the runtime. `hangup` is `None` for a server whose caller handles the signals.
+fn start_reloading(protection: Protection, notifier: Notifier, mut hangup: Option<Signal>) {
     let has_users = |guard: &Arc<Guard>| guard.passwords().users.is_some();
     if let Some(guard) = protection.guard.clone().filter(has_users) {
         tokio::spawn(reload_every(USERS_PERIOD, move || guard.reload_users_if_changed()));

@@ -334,25 +334,11 @@ pub(super) struct RetentionArgs {
 }
 
 impl RetentionArgs {
-    pub(super) const fn to_retention(&self) -> Retention {
+    pub(super) fn to_retention(&self) -> Retention {
         Retention {
-            max_age: limited_age(self.retain_age),
-            max_bytes: limited_bytes(self.retain_bytes),
+            max_age: self.retain_age.filter(|age| *age != Duration::MAX),
+            max_bytes: self.retain_bytes.filter(|bytes| *bytes != u64::MAX),
         }
-    }
-}
-
-const fn limited_age(age: Option<Duration>) -> Option<Duration> {
-    match age {
-        Some(Duration::MAX) => None,
-        age => age,
-    }
-}
-
-const fn limited_bytes(bytes: Option<u64>) -> Option<u64> {
-    match bytes {
-        Some(u64::MAX) => None,
-        bytes => bytes,
     }
 }
 
@@ -363,7 +349,7 @@ pub(super) struct ScrubArgs {
     /// Verify all records this often in the background, at up to 16 MiB a second; or `off`
     #[arg(long, env = "PROGLOG_SCRUB_INTERVAL", value_name = "DURATION", default_value = "7d")]
     #[arg(value_parser = parse_interval)]
-    scrub_interval: Interval,
+    pub(super) scrub_interval: Interval,
 
     /// In a cluster, only report damaged segments, instead of repairing them from the peers
     #[arg(long, env = "PROGLOG_NO_REPAIR", value_parser = BoolishValueParser::new())]
@@ -372,12 +358,6 @@ pub(super) struct ScrubArgs {
 
 /// `None` stands for `off`. The alias keeps clap from taking the flag for one without a default.
 type Interval = Option<Duration>;
-
-impl ScrubArgs {
-    pub(super) const fn interval(&self) -> Interval {
-        self.scrub_interval
-    }
-}
 
 fn parse_interval(text: &str) -> Result<Interval, String> {
     if text == "off" {
