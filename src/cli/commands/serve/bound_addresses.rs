@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use serde::Serialize;
 use serde_json::json;
 use tokio::net::TcpListener;
 use tokio::task::spawn_blocking;
@@ -13,25 +14,31 @@ use tokio::time::sleep;
 use super::embedding::ReadyAddresses;
 use super::listen_args::Ports;
 use crate::cli::reporting::context::Context;
-use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::output::print_json;
 use crate::cli::reporting::streams::{flush_stderr, is_stdout_full};
 use crate::cli::system::running_server::RunningServer;
-use crate::error::StableCode;
 use crate::service::health::HealthState;
 
 const STDOUT_RETRY: Duration = Duration::from_millis(100);
 
 /// The addresses, with the ports that the system chose for port 0.
+#[derive(Serialize)]
 pub(super) struct BoundAddresses {
     http: String,
     grpc: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
     external_grpc: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     kafka: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     external_kafka: Option<String>,
+    #[serde(rename = "health")]
     probes: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     peers: Option<String>,
     /// The URL of the schema registry.
+    #[serde(skip_serializing_if = "Option::is_none")]
     registry: Option<String>,
 }
 
@@ -39,9 +46,8 @@ impl BoundAddresses {
     pub(super) fn of(ports: &Ports, health_state: &HealthState) -> Result<BoundAddresses, Failure> {
         let address = |listener: Option<&TcpListener>| {
             let address = listener.map(TcpListener::local_addr).transpose();
-            address.map(|address| address.map(|address| address.to_string())).map_err(|error| {
-                Failure::new(StableCode::Io, format!("can't find out the port: {error}"))
-            })
+            let address = address.map_err(|error| failed("find out the port", &error));
+            address.map(|address| address.map(|address| address.to_string()))
         };
         let http = address(ports.clients.http.as_ref())?.unwrap_or_default();
         let scheme = if health_state.tls.is_some() { "https" } else { "http" };
@@ -85,29 +91,8 @@ impl BoundAddresses {
 
         let dir = context.dir.display();
         let printed = if context.is_json() {
-            let BoundAddresses {
-                http,
-                grpc,
-                external_grpc,
-                kafka,
-                external_kafka,
-                probes,
-                peers,
-                registry,
-            } = self;
-            let dir = dir.to_string();
-            let mut ready = json!({"dir": dir, "http": http, "grpc": grpc, "health": probes});
-            for (key, address) in [
-                ("external_grpc", external_grpc),
-                ("kafka", kafka),
-                ("external_kafka", external_kafka),
-                ("peers", peers),
-                ("registry", registry),
-            ] {
-                if let Some(address) = address {
-                    ready[key] = json!(address);
-                }
-            }
+            let mut ready = json!(self);
+            ready["dir"] = dir.to_string().into();
             print_json(out, &ready)
         } else {
             writeln!(out, "serving {dir}: {self}").and_then(|()| out.flush())

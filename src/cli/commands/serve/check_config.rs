@@ -71,13 +71,8 @@ struct SettingsDocument {
 struct Row {
     key: String,
     value: Option<toml::Value>,
-    source: &'static str,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    variable: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    path: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    line: Option<usize>,
+    #[serde(flatten)]
+    source: SettingSource,
 }
 
 impl SettingsDocument {
@@ -89,17 +84,7 @@ impl SettingsDocument {
 
 impl Row {
     fn of(setting: &ConfigurableFlag) -> Row {
-        let (source, variable, path, line) = match &setting.source {
-            SettingSource::CommandLine => ("command_line", None, None, None),
-            SettingSource::Environment(variable) => {
-                ("environment", Some(variable.clone()), None, None)
-            }
-            SettingSource::File { path, line } => {
-                ("file", None, Some(path.display().to_string()), Some(*line))
-            }
-            SettingSource::Default => ("default", None, None, None),
-        };
-        Row { key: setting.dotted(), value: setting.value.clone(), source, variable, path, line }
+        Row { key: setting.dotted(), value: setting.value.clone(), source: setting.source.clone() }
     }
 }
 

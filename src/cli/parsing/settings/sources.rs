@@ -6,6 +6,7 @@ use std::path::PathBuf;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use serde::Serialize;
 use toml::Value;
 
 use super::keys::{ConfigFile, dotted, key_of};
@@ -31,15 +32,12 @@ pub(crate) struct ConfigurableFlag {
 }
 
 /// Where the value of a flag comes from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(tag = "source", rename_all = "snake_case")]
 pub(crate) enum SettingSource {
     CommandLine,
-    /// The variable with this name.
-    Environment(String),
-    File {
-        path: PathBuf,
-        line: usize,
-    },
+    Environment { variable: String },
+    File { path: String, line: usize },
     Default,
 }
 
@@ -83,12 +81,13 @@ fn source(
         Some(ValueSource::CommandLine) => SettingSource::CommandLine,
         Some(ValueSource::EnvVariable) => {
             let variable = arg.get_env().unwrap_or_default();
-            SettingSource::Environment(variable.to_string_lossy().into_owned())
+            SettingSource::Environment { variable: variable.to_string_lossy().into_owned() }
         }
         // To clap, values from the file are defaults.
         _ => file
             .and_then(|file| {
-                Some(SettingSource::File { path: file.path.clone(), line: file.line(dotted)? })
+                let line = *file.lines.get(dotted)?;
+                Some(SettingSource::File { path: file.path.display().to_string(), line })
             })
             .unwrap_or(SettingSource::Default),
     }
@@ -122,12 +121,6 @@ fn scalar(arg: &Arg, text: &str) -> Value {
     }
 }
 
-impl ConfigFile {
-    fn line(&self, dotted: &str) -> Option<usize> {
-        self.lines.get(dotted).copied()
-    }
-}
-
 impl ConfigurableFlag {
     /// The key with its table, as errors name it: `serve.http-addr`.
     pub(crate) fn dotted(&self) -> String {
@@ -140,8 +133,8 @@ impl fmt::Display for SettingSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SettingSource::CommandLine => f.write_str("command line"),
-            SettingSource::Environment(variable) => write!(f, "environment {variable}"),
-            SettingSource::File { path, line } => write!(f, "{}, line {line}", path.display()),
+            SettingSource::Environment { variable } => write!(f, "environment {variable}"),
+            SettingSource::File { path, line } => write!(f, "{path}, line {line}"),
             SettingSource::Default => f.write_str("default"),
         }
     }

@@ -78,8 +78,7 @@ fn what_is_printed_is_a_file_with_the_same_settings() {
         assert_eq!(said.all.len(), read.all.len());
         for (said, read) in said.all.iter().zip(&read.all) {
             assert_eq!((said.dotted(), &said.value), (read.dotted(), &read.value));
-            let is_from_file =
-                matches!(&read.source, SettingSource::File { path: from, .. } if *from == path);
+            let is_from_file = matches!(&read.source, SettingSource::File { path: from, .. } if Path::new(from) == path);
             assert_eq!(is_from_file, said.value.is_some(), "{}", read.dotted());
         }
     }
