@@ -20,7 +20,7 @@ use self::read::ReadBenchArgs;
 use self::report::BenchReport;
 #[cfg(feature = "program")]
 use self::server::caller::{ServerBench, Service};
-use self::workload::StopFlag;
+use self::workload::{StopFlag, Workload};
 use crate::cli::parsing::log_target::LogTarget;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -129,7 +129,7 @@ pub(crate) fn run(
     let place = scratch_dir::place(&context.dir);
     let scratch = scratch_dir::create(place)?;
     let dir = scratch.path();
-    let (bench, fsync, comparisons) = match &args.command {
+    let (bench, fsync, results) = match &args.command {
         BenchCommand::Append(args) => {
             let fsync = policy_word(args.log.fsync);
             (append::TITLE, Some(fsync), append::run(args, &workload, dir, stop)?)
@@ -139,7 +139,10 @@ pub(crate) fn run(
 
     let dir = place.display().to_string();
     scratch_dir::remove(scratch);
-    BenchReport { bench, workload, fsync, dir, comparisons }.print(context, out)?;
+    let Workload { n_records: records, record_bytes, batch, threads } = workload;
+    let batch = fsync.map(|_| batch);
+    let report = BenchReport { bench, records, record_bytes, batch, threads, fsync, dir, results };
+    report.print(context, out)?;
     Ok(Exit::Done)
 }
 

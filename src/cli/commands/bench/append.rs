@@ -58,7 +58,7 @@ pub(crate) fn run(
         "one thread that writes to a plain file through a buffer of 64 KiB and never syncs it"
     };
     let floor = floor::append(&dir.join("floor"), workload, syncs, stop)?;
-    Ok(vec![Comparison { name: TITLE, floor_is, log: measured, floor }])
+    Ok(vec![Comparison::new(TITLE, floor_is, measured, floor)])
 }
 
 fn append(

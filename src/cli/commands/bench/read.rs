@@ -41,21 +41,19 @@ pub(crate) fn run(
     fill(&log_dir, workload, stop)?;
     floor::append(&floor_path, workload, false, stop)?;
     let log = LogReader::open(&log_dir)?;
-    let sequential = Comparison {
-        name: "sequential",
-        floor_is: "a plain file read through a buffer of 64 KiB; latencies are of 100 records",
-        log: read_all(&log, workload, stop)?,
-        floor: floor::read_all(&floor_path, workload, stop)?,
-    };
+    let sequential = Comparison::new(
+        "sequential",
+        "a plain file read through a buffer of 64 KiB; latencies are of 100 records",
+        read_all(&log, workload, stop)?,
+        floor::read_all(&floor_path, workload, stop)?,
+    );
     let threads = workload.threads;
-    let random = Comparison {
-        name: "random",
-        floor_is: "one read at a known position of a plain file",
-        log: on_threads(threads, |thread| read_random(&log, workload, thread, stop))?,
-        floor: on_threads(threads, |thread| {
-            floor::read_random(&floor_path, workload, thread, stop)
-        })?,
-    };
+    let random = Comparison::new(
+        "random",
+        "one read at a known position of a plain file",
+        on_threads(threads, |thread| read_random(&log, workload, thread, stop))?,
+        on_threads(threads, |thread| floor::read_random(&floor_path, workload, thread, stop))?,
+    );
     Ok(vec![sequential, random])
 }
 

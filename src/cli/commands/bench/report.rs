@@ -3,79 +3,81 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
-use super::workload::{Measurement, Workload};
+use super::workload::Measurement;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::{binary_bytes, counted, grouped, print_json};
 
 /// One kind of work, done by the log and by the floor.
+#[derive(Serialize)]
 pub(crate) struct Comparison {
-    pub(crate) name: &'static str,
+    name: &'static str,
     /// A sentence that describes the floor, the baseline with which the log is compared.
-    pub(crate) floor_is: &'static str,
-    pub(crate) log: Measurement,
-    pub(crate) floor: Measurement,
+    #[serde(skip)]
+    floor_is: &'static str,
+    log: Measurement,
+    floor: Measurement,
+    ratio: f64,
 }
 
 /// Everything about one run.
-pub(crate) struct BenchReport<'a> {
+#[derive(Serialize)]
+pub(crate) struct BenchReport {
     pub(crate) bench: &'static str,
-    pub(crate) workload: Workload,
-    /// The sync policy, if records are appended. The batch size is printed only then.
-    pub(crate) fsync: Option<&'a str>,
+    pub(crate) records: u64,
+    pub(crate) record_bytes: u64,
+    /// The batch size, if records are appended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) batch: Option<u64>,
+    pub(crate) threads: u64,
+    /// The sync policy, if records are appended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fsync: Option<&'static str>,
     pub(crate) dir: String,
-    pub(crate) comparisons: Vec<Comparison>,
+    pub(crate) results: Vec<Comparison>,
 }
 
-impl BenchReport<'_> {
+impl BenchReport {
     pub(crate) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        if context.is_json() { print_json(out, &self.document()) } else { self.print_text(out) }
+        if context.is_json() { print_json(out, self) } else { self.print_text(out) }
     }
 
     fn print_text(&self, out: &mut impl Write) -> io::Result<()> {
         writeln!(out, "{}", self.title())?;
-        for comparison in &self.comparisons {
-            writeln!(
-                out,
-                "\n{:<12}{:>12}{:>10}{:>10}{:>10}{:>10}",
-                comparison.name, "records/s", "MB/s", "p50", "p99", "p99.9"
-            )?;
+        for comparison in &self.results {
+            print_head(comparison.name, out)?;
             print_row("log", &comparison.log, out)?;
             print_row("floor", &comparison.floor, out)?;
-            writeln!(out, "{:<12}{:>12.2}", "ratio", comparison.ratio())?;
+            writeln!(out, "{:<12}{:>12.2}", "ratio", comparison.ratio)?;
             writeln!(out, "The floor is {}.", comparison.floor_is)?;
         }
         out.flush()
     }
 
     fn title(&self) -> String {
-        let Workload { n_records, record_bytes, batch, threads } = self.workload;
+        let appends = self.batch.zip(self.fsync);
+        let appends =
+            appends.map(|(batch, fsync)| format!(", batches of {}, fsync {fsync}", grouped(batch)));
         format!(
             "{}: {} of {}, {}{}; in {}",
             self.bench,
-            counted(n_records, "record"),
-            binary_bytes(record_bytes),
-            counted(threads, "thread"),
-            self.fsync
-                .map(|fsync| format!(", batches of {}, fsync {fsync}", grouped(batch)))
-                .unwrap_or_default(),
+            counted(self.records, "record"),
+            binary_bytes(self.record_bytes),
+            counted(self.threads, "thread"),
+            appends.unwrap_or_default(),
             self.dir
         )
     }
+}
 
-    fn document(&self) -> BenchDocument<'_> {
-        BenchDocument {
-            bench: self.bench,
-            records: self.workload.n_records,
-            record_bytes: self.workload.record_bytes,
-            batch: self.fsync.map(|_| self.workload.batch),
-            threads: self.workload.threads,
-            fsync: self.fsync,
-            dir: &self.dir,
-            results: self.comparisons.iter().map(Comparison::document).collect(),
-        }
-    }
+/// Prints an empty line, and the headings for [`print_row`].
+pub(super) fn print_head(name: &str, out: &mut impl Write) -> io::Result<()> {
+    writeln!(
+        out,
+        "\n{name:<12}{:>12}{:>10}{:>10}{:>10}{:>10}",
+        "records/s", "MB/s", "p50", "p99", "p99.9"
+    )
 }
 
 pub(super) fn print_row(
@@ -108,58 +110,27 @@ fn short(duration: Duration) -> String {
 }
 
 impl Comparison {
-    fn ratio(&self) -> f64 {
-        self.log.records_per_second() / self.floor.records_per_second().max(1e-9)
+    pub(crate) fn new(
+        name: &'static str,
+        floor_is: &'static str,
+        log: Measurement,
+        floor: Measurement,
+    ) -> Comparison {
+        Comparison { name, floor_is, ratio: log.ratio_to(&floor), log, floor }
     }
-
-    fn document(&self) -> ComparisonDocument<'_> {
-        let log = Statistics::of(&self.log);
-        let floor = Statistics::of(&self.floor);
-        ComparisonDocument { name: self.name, log, floor, ratio: self.ratio() }
-    }
 }
 
-#[derive(Serialize)]
-struct BenchDocument<'a> {
-    bench: &'a str,
-    records: u64,
-    record_bytes: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    batch: Option<u64>,
-    threads: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fsync: Option<&'a str>,
-    dir: &'a str,
-    results: Vec<ComparisonDocument<'a>>,
-}
-
-#[derive(Serialize)]
-struct ComparisonDocument<'a> {
-    name: &'a str,
-    log: Statistics,
-    floor: Statistics,
-    ratio: f64,
-}
-
-#[derive(Serialize)]
-pub(super) struct Statistics {
-    records_per_second: f64,
-    megabytes_per_second: f64,
-    p50_us: f64,
-    p99_us: f64,
-    p999_us: f64,
-}
-
-impl Statistics {
-    pub(super) fn of(measured: &Measurement) -> Statistics {
-        let micros = |share| measured.latencies.quantile(share).as_nanos() as f64 / 1e3;
-        Statistics {
-            records_per_second: measured.records_per_second(),
-            megabytes_per_second: measured.megabytes_per_second(),
-            p50_us: micros(0.5),
-            p99_us: micros(0.99),
-            p999_us: micros(0.999),
-        }
+/// A measurement is printed as its rates and quantiles.
+impl Serialize for Measurement {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let micros = |share| self.latencies.quantile(share).as_nanos() as f64 / 1e3;
+        serializer.collect_map([
+            ("records_per_second", self.records_per_second()),
+            ("megabytes_per_second", self.megabytes_per_second()),
+            ("p50_us", micros(0.5)),
+            ("p99_us", micros(0.99)),
+            ("p999_us", micros(0.999)),
+        ])
     }
 }
 

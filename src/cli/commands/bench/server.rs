@@ -12,16 +12,16 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use serde::Serialize;
 use tokio::runtime::Runtime;
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, timeout_at};
 
 use self::caller::{Caller, Callers, ServerBench, Service};
 use super::workload::{Measurement, StopFlag, Workload};
 use super::{floor, scratch_dir};
-use crate::cli::commands::bench::report::{Statistics, print_row};
+use crate::cli::commands::bench::report::{print_head, print_row};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::output::{binary_bytes, counted, print_json};
 use crate::error::StableCode;
 use http::Poster;
@@ -37,9 +37,7 @@ impl ServerBench<'_> {
         stop: StopFlag<'_>,
         out: &mut impl Write,
     ) -> anyhow::Result<Exit> {
-        let runtime = Runtime::new().map_err(|error| {
-            Failure::new(StableCode::Io, format!("can't start the runtime: {error}"))
-        })?;
+        let runtime = Runtime::new().map_err(|error| failed("start the runtime", &error))?;
         let one = self.workload(1, self.n_records.div_ceil(10));
         let many = self.workload(self.n_clients, self.n_records);
         let callers = runtime.block_on(async {
@@ -48,13 +46,27 @@ impl ServerBench<'_> {
         })?;
         let one = runtime.block_on(measure(&callers, &one, stop))?;
         let many = runtime.block_on(measure(&callers, &many, stop))?;
-        let (fdatasync, dir) = if matches!(self.service, Service::Consume(_)) {
-            (None, None)
-        } else {
-            let (measured, dir) = self.fdatasync(context, stop)?;
-            (Some(measured), Some(dir))
+        let (bench, protocol) = match self.service {
+            Service::Produce(_) => ("append", "gRPC"),
+            Service::Consume(_) => ("read", "gRPC"),
+            Service::Post(_) => ("append", "HTTP"),
         };
-        ServerReport { bench: self, one, many, fdatasync, dir }.print(context, out)?;
+        let appends = !matches!(self.service, Service::Consume(_));
+        let (fdatasync, dir) = appends.then(|| self.fdatasync(context, stop)).transpose()?.unzip();
+        let report = ServerReport {
+            bench,
+            protocol,
+            server: self.service.addresses(),
+            records: many.n_records,
+            record_bytes: appends.then_some(self.record_bytes),
+            clients: self.n_clients,
+            ratio: many.ratio_to(&one),
+            one_client: one,
+            many_clients: many,
+            fdatasync,
+            dir,
+        };
+        report.print(context, out)?;
         Ok(Exit::Done)
     }
 
@@ -95,9 +107,7 @@ async fn measure(
     }
     let mut all = Measurement::default();
     while let Some(measured) = next(&mut running, stop).await? {
-        all.n_records += measured.n_records;
-        all.bytes += measured.bytes;
-        all.latencies.merge(&measured.latencies);
+        all.merge(&measured);
     }
     all.elapsed = started.elapsed();
     Ok(all)
@@ -124,13 +134,8 @@ async fn next(
         let pause = tokio::time::sleep(std::time::Duration::from_millis(100));
         tokio::select! {
             joined = running.join_next() => {
-                return match joined {
-                    None => Ok(None),
-                    Some(Ok(measured)) => measured.map(Some),
-                    Some(Err(error)) => {
-                        Err(Failure::new(StableCode::Internal, error.to_string()).into())
-                    }
-                };
+                let panicked = |error: JoinError| Failure::new(StableCode::Internal, error.to_string());
+                return joined.transpose().map_err(panicked)?.transpose();
             }
             () = pause => stop.check()?,
         }
@@ -188,38 +193,41 @@ async fn reach_all(service: Service<'_>, all: &[&str]) -> Vec<Result<(), String>
 // takes to sync.
 
 /// Everything about one run.
+#[derive(Serialize)]
 struct ServerReport<'a> {
-    bench: &'a ServerBench<'a>,
-    one: Measurement,
-    many: Measurement,
+    bench: &'a str,
+    protocol: &'a str,
+    server: &'a str,
+    records: u64,
+    /// `None` for reads, because the records of a server may have any size.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    record_bytes: Option<u64>,
+    clients: u64,
+    one_client: Measurement,
+    many_clients: Measurement,
+    ratio: f64,
+    #[serde(skip_serializing_if = "Option::is_none")]
     fdatasync: Option<Measurement>,
     /// The directory in which `fdatasync` was measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
     dir: Option<String>,
 }
 
 impl ServerReport<'_> {
     fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        if context.is_json() { print_json(out, &self.document()) } else { self.print_text(out) }
+        if context.is_json() { print_json(out, self) } else { self.print_text(out) }
     }
 
     fn print_text(&self, out: &mut impl Write) -> io::Result<()> {
-        let (name, protocol, address) = self.names();
-        writeln!(
-            out,
-            "{name}: {}{}, one a call; {protocol} at {address}\n",
-            counted(self.many.n_records, "record"),
-            self.record_bytes()
-                .map(|bytes| format!(" of {}", binary_bytes(bytes)))
-                .unwrap_or_default(),
-        )?;
-        writeln!(
-            out,
-            "{name:<12}{:>12}{:>10}{:>10}{:>10}{:>10}",
-            "records/s", "MB/s", "p50", "p99", "p99.9"
-        )?;
-        print_row("1 client", &self.one, out)?;
-        print_row(&counted(self.bench.n_clients, "client"), &self.many, out)?;
-        writeln!(out, "{:<12}{:>12.2}", "ratio", self.ratio())?;
+        let ServerReport { bench, protocol, server, .. } = self;
+        let records = counted(self.records, "record");
+        let size = self.record_bytes.map(|bytes| format!(" of {}", binary_bytes(bytes)));
+        let size = size.unwrap_or_default();
+        writeln!(out, "{bench}: {records}{size}, one a call; {protocol} at {server}")?;
+        print_head(bench, out)?;
+        print_row("1 client", &self.one_client, out)?;
+        print_row(&counted(self.clients, "client"), &self.many_clients, out)?;
+        writeln!(out, "{:<12}{:>12.2}", "ratio", self.ratio)?;
         if let (Some(fdatasync), Some(dir)) = (&self.fdatasync, &self.dir) {
             print_row("fdatasync", fdatasync, out)?;
             writeln!(
@@ -229,57 +237,4 @@ impl ServerReport<'_> {
         }
         out.flush()
     }
-
-    /// The size of a record. `None` for reads, because the records of a server may have any size.
-    fn record_bytes(&self) -> Option<u64> {
-        let is_read = matches!(self.bench.service, Service::Consume(_));
-        (!is_read).then_some(self.bench.record_bytes)
-    }
-
-    fn ratio(&self) -> f64 {
-        self.many.records_per_second() / self.one.records_per_second().max(1e-9)
-    }
-
-    const fn names(&self) -> (&'static str, &'static str, &str) {
-        match self.bench.service {
-            Service::Produce(address) => ("append", "gRPC", address),
-            Service::Consume(address) => ("read", "gRPC", address),
-            Service::Post(address) => ("append", "HTTP", address),
-        }
-    }
-
-    fn document(&self) -> ServerBenchDocument<'_> {
-        let (bench, protocol, server) = self.names();
-        ServerBenchDocument {
-            bench,
-            protocol,
-            server,
-            records: self.many.n_records,
-            record_bytes: self.record_bytes(),
-            clients: self.bench.n_clients,
-            one_client: Statistics::of(&self.one),
-            many_clients: Statistics::of(&self.many),
-            ratio: self.ratio(),
-            fdatasync: self.fdatasync.as_ref().map(Statistics::of),
-            dir: self.dir.as_deref(),
-        }
-    }
-}
-
-#[derive(Serialize)]
-struct ServerBenchDocument<'a> {
-    bench: &'a str,
-    protocol: &'a str,
-    server: &'a str,
-    records: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    record_bytes: Option<u64>,
-    clients: u64,
-    one_client: Statistics,
-    many_clients: Statistics,
-    ratio: f64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    fdatasync: Option<Statistics>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    dir: Option<&'a str>,
 }

@@ -50,6 +50,18 @@ impl Measurement {
     pub(crate) fn megabytes_per_second(&self) -> f64 {
         self.bytes as f64 / 1e6 / self.elapsed.as_secs_f64().max(1e-9)
     }
+
+    /// How many times as many records per second this run has handled as the `other`.
+    pub(crate) fn ratio_to(&self, other: &Measurement) -> f64 {
+        self.records_per_second() / other.records_per_second().max(1e-9)
+    }
+
+    /// Adds the results of a thread or a client that ran at the same time.
+    pub(crate) fn merge(&mut self, other: &Measurement) {
+        self.n_records += other.n_records;
+        self.bytes += other.bytes;
+        self.latencies.merge(&other.latencies);
+    }
 }
 
 /// A flag that a signal sets, to stop the benchmark.
@@ -107,10 +119,7 @@ pub(crate) fn on_threads(
     });
     let mut all = Measurement::default();
     for measured in results {
-        let measured = measured?;
-        all.n_records += measured.n_records;
-        all.bytes += measured.bytes;
-        all.latencies.merge(&measured.latencies);
+        all.merge(&measured?);
     }
     all.elapsed = started.elapsed();
     Ok(all)
