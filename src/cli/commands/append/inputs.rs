@@ -186,22 +186,19 @@ impl InputReader {
             }
         };
         while !self.stopping.load(Ordering::SeqCst) {
-            match blocks.next_block() {
-                Ok(Some(block)) => {
-                    if !self.send(Event::Block(block)) {
-                        return false;
-                    }
-                }
+            let event = match blocks.next_block() {
+                Ok(Some(block)) => Event::Block(block),
                 Ok(None) => return true,
                 Err(PieceError::TooLong { .. }) if self.pipe.is_some() => {
-                    if !self.send(Event::Part(blocks.take_part())) {
-                        return false;
-                    }
+                    Event::Part(blocks.take_part())
                 }
                 Err(error) => {
                     self.send(Event::Broken(error));
                     return false;
                 }
+            };
+            if !self.send(event) {
+                return false;
             }
         }
         self.send(Event::End);

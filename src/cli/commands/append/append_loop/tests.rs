@@ -82,9 +82,9 @@ fn run(format: InputFormat, limits: (u64, u64), expect: Option<u64>, events: Vec
         record_bytes: 9,
         max_ahead: Duration::MAX,
     };
-    let batcher = Batcher::new(&memory, limits)
-        .expect_offset(expect.map(Offset))
-        .print_offsets(Some(&mut offsets));
+    let mut batcher = Batcher::new(&memory, limits);
+    batcher.expected = expect.map(Offset);
+    batcher.offsets = Some(&mut offsets);
     let decoding = DecodeOptions::of(format, None);
     let mut append_loop = AppendLoop::new(&receiver, batcher, decoding);
     append_loop.next_offset = Some(Offset(0));
