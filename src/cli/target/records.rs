@@ -322,17 +322,6 @@ impl Target {
         request: &Truncation,
         context: &Context,
     ) -> Result<Removal, Failure> {
-        let removal = self.remove_segments(log, offsets, request, context)?;
-        Ok(Removal { is_compacted: log.settings.compact, ..removal })
-    }
-
-    fn remove_segments(
-        &self,
-        log: &LogEntry,
-        offsets: &Range<Offset>,
-        request: &Truncation,
-        context: &Context,
-    ) -> Result<Removal, Failure> {
         match self {
             Target::Directory(dir) => {
                 request.check(offsets)?;
@@ -366,7 +355,7 @@ impl Target {
                     context.note("only whole segments are removed, and none that a cursor or an open transaction holds");
                 }
                 let records = summary.gaps.n_records(offsets.start..lowest);
-                Ok(Removal { records, lowest, segments: None, is_compacted: false })
+                Ok(Removal { records, lowest, segments: None, is_compacted: log.settings.compact })
             }
         }
     }

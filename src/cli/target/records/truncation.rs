@@ -175,7 +175,7 @@ impl Removal {
                 .n_records(old_start.max(entry.deleted_to)..lowest),
             lowest,
             segments: Some(RemovedSegments { count: gone().count() as u64, bytes }),
-            is_compacted: false,
+            is_compacted: entry.settings.compact,
         }
     }
 
