@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 
-use super::latency::Quantiles;
+use super::latency::{Buckets, Quantiles};
 use super::sample::{Counters, Sample, ServerMetrics};
 
 /// How many of the busiest topics are listed.
@@ -47,40 +47,24 @@ impl Rates {
             topics.truncate(MAX_TOPICS);
         }
 
-        let rates = Rates {
-            appends,
-            reads: None,
-            append_latency: None,
-            fsync_latency: None,
-            read_latency: None,
-            topics,
-        };
-        let (Some(earlier), Some(later)) = (&before.server, &now.server) else {
-            return Some(rates);
-        };
-        // Each server has its own counters, so samples of different servers can't be compared.
-        if before.address != now.address {
+        let metrics = before.server.as_ref().zip(now.server.as_ref());
+        // Each server and each of its processes has its own counters, so samples of different ones can't be compared.
+        if let Some((earlier, later)) = metrics
+            && (before.address != now.address || earlier.started_s != later.started_s)
+        {
             return None;
         }
-        rates.with_metrics(earlier, later, seconds)
-    }
-
-    fn with_metrics(
-        self,
-        before: &ServerMetrics,
-        now: &ServerMetrics,
-        seconds: f64,
-    ) -> Option<Rates> {
-        if before.started_s != now.started_s {
-            return None;
-        }
-        let read = before.read.zip(now.read);
+        let read = metrics.and_then(|(earlier, later)| earlier.read.zip(later.read));
+        let latency = |buckets: fn(&ServerMetrics) -> &Buckets| {
+            metrics.and_then(|(earlier, later)| buckets(later).quantiles_since(buckets(earlier)))
+        };
         Some(Rates {
+            appends,
             reads: read.and_then(|(before, now)| Flow::between(&before, &now, seconds)),
-            append_latency: now.append_latency.quantiles_since(&before.append_latency),
-            fsync_latency: now.fsync_latency.quantiles_since(&before.fsync_latency),
-            read_latency: now.read_latency.quantiles_since(&before.read_latency),
-            ..self
+            append_latency: latency(|it| &it.append_latency),
+            fsync_latency: latency(|it| &it.fsync_latency),
+            read_latency: latency(|it| &it.read_latency),
+            topics,
         })
     }
 }
