@@ -38,37 +38,17 @@ pub(super) trait FileSource: Send + Sync + 'static {
     }
 }
 
-/// The result of reloading keys or an ACL.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Reload {
-    /// The files match the current configuration.
-    Unchanged,
-    /// The files changed since the last poll, and were loaded.
-    Reloaded,
-    /// The files can't be used, for this reason. The previous configuration stays, except for keys that were removed.
-    Refused(String),
-}
-
 /// The result of comparing files with the current value.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Comparison {
+pub enum Reload {
+    /// The files match the current value.
     Unchanged,
     /// The files were invalid at the last poll, and now match the current value again.
     Restored,
-    /// A new value was loaded.
-    Replaced,
-    /// The files can't be used, for this reason. The current value stays, or what remains of it.
-    Rejected(String),
-}
-
-impl From<Comparison> for Reload {
-    fn from(comparison: Comparison) -> Reload {
-        match comparison {
-            Comparison::Unchanged => Reload::Unchanged,
-            Comparison::Restored | Comparison::Replaced => Reload::Reloaded,
-            Comparison::Rejected(reason) => Reload::Refused(reason),
-        }
-    }
+    /// The files changed since the last poll, and were loaded.
+    Reloaded,
+    /// The files can't be used, for this reason. The current value stays, except for keys that were removed.
+    Refused(String),
 }
 
 /// The value of some files. [`LiveValue::reload_if_changed`] keeps it up to date.
@@ -120,14 +100,14 @@ impl<S: FileSource> LiveValue<S> {
 
     /// Reads the files, and builds a new value if their contents changed. Blocks on the disk, so async code
     /// must not call it.
-    pub(super) fn reload_if_changed(&self) -> Comparison {
+    pub(super) fn reload_if_changed(&self) -> Reload {
         let mut history = self.history.lock();
-        let comparison = self.poll(&mut history);
+        let reload = self.poll(&mut history);
         self.rejection.store(history.rejected.as_ref().map(|bad| Arc::new(bad.reason.clone())));
-        comparison
+        reload
     }
 
-    fn poll(&self, history: &mut History<S::Contents>) -> Comparison {
+    fn poll(&self, history: &mut History<S::Contents>) -> Reload {
         let name = self.source.name();
         let contents = match self.source.read() {
             Ok(contents) => contents,
@@ -135,10 +115,10 @@ impl<S: FileSource> LiveValue<S> {
         };
         if history.loaded.as_ref() == Some(&contents) {
             if history.rejected.take().is_none() {
-                return Comparison::Unchanged;
+                return Reload::Unchanged;
             }
             tracing::info!("{name}: the files are valid again, and unchanged");
-            return Comparison::Restored;
+            return Reload::Restored;
         }
         if let Some(rejected) = &mut history.rejected
             && rejected.contents.as_ref() == Some(&contents)
@@ -153,14 +133,14 @@ impl<S: FileSource> LiveValue<S> {
                     "{name}: {reason}; from now on, only the files that can be used count"
                 );
             }
-            return Comparison::Rejected(rejected.reason.clone());
+            return Reload::Refused(rejected.reason.clone());
         }
         match self.source.build(&contents) {
             Ok(value) => {
                 self.value.store(Arc::new(value));
                 *history = History { loaded: Some(contents), rejected: None };
                 tracing::info!("{name}: reloaded the changed files");
-                Comparison::Replaced
+                Reload::Reloaded
             }
             Err(error) => history.reject(name, Some(contents), error.to_string()),
         }
@@ -168,12 +148,12 @@ impl<S: FileSource> LiveValue<S> {
 }
 
 impl<C> History<C> {
-    fn reject(&mut self, name: &str, contents: Option<C>, reason: String) -> Comparison {
+    fn reject(&mut self, name: &str, contents: Option<C>, reason: String) -> Reload {
         if self.rejected.as_ref().is_none_or(|rejected| rejected.reason != reason) {
             tracing::warn!("{name}: {reason}; keeping the previous version");
         }
         self.rejected = Some(BadContents { contents, reason: reason.clone(), is_confirmed: false });
-        Comparison::Rejected(reason)
+        Reload::Refused(reason)
     }
 }
 
@@ -234,13 +214,13 @@ mod tests {
     #[test]
     fn a_change_takes_effect_and_a_touch_is_none() {
         let (_dir, path, number) = one();
-        assert_eq!(number.reload_if_changed(), Comparison::Unchanged);
+        assert_eq!(number.reload_if_changed(), Reload::Unchanged);
         fs::write(&path, "2").expect("written");
-        assert_eq!(number.reload_if_changed(), Comparison::Replaced);
+        assert_eq!(number.reload_if_changed(), Reload::Reloaded);
         assert_eq!(**number.get(), 2);
         let file = fs::File::options().append(true).open(&path).expect("opened");
         file.set_modified(SystemTime::now() + Duration::from_secs(9)).expect("touched");
-        assert_eq!(number.reload_if_changed(), Comparison::Unchanged);
+        assert_eq!(number.reload_if_changed(), Reload::Unchanged);
     }
 
     #[test]
@@ -248,7 +228,7 @@ mod tests {
         let (dir, path, number) = one();
         fs::write(dir.path().join("new"), "3").expect("written");
         fs::rename(dir.path().join("new"), &path).expect("renamed");
-        assert_eq!(number.reload_if_changed(), Comparison::Replaced);
+        assert_eq!(number.reload_if_changed(), Reload::Reloaded);
         assert_eq!(**number.get(), 3);
     }
 
@@ -256,16 +236,16 @@ mod tests {
     fn a_bad_file_changes_nothing_until_it_is_good_again() {
         let (_dir, path, number) = one();
         fs::write(&path, "one").expect("written");
-        let rejected = Comparison::Rejected("`one` is not a number".into());
+        let rejected = Reload::Refused("`one` is not a number".into());
         assert_eq!(number.reload_if_changed(), rejected);
         assert_eq!(number.reload_if_changed(), rejected);
         assert_eq!(number.rejection().as_deref(), Some("`one` is not a number"));
         fs::remove_file(&path).expect("removed");
-        assert!(matches!(number.reload_if_changed(), Comparison::Rejected(_)));
+        assert!(matches!(number.reload_if_changed(), Reload::Refused(_)));
         assert_eq!(**number.get(), 1);
         fs::write(&path, "1").expect("written");
-        assert_eq!(number.reload_if_changed(), Comparison::Restored);
+        assert_eq!(number.reload_if_changed(), Reload::Restored);
         assert_eq!(number.rejection(), None);
-        assert_eq!(number.reload_if_changed(), Comparison::Unchanged);
+        assert_eq!(number.reload_if_changed(), Reload::Unchanged);
     }
 }

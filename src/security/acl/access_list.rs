@@ -69,7 +69,7 @@ impl AccessList {
     /// Reloads the files if they changed. If they can't be used, the old rules stay. Call this every second. It blocks
     /// on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {
-        self.rules.reload_if_changed().into()
+        self.rules.reload_if_changed()
     }
 
     /// Why the last reload has rejected the files, if it has.

@@ -21,10 +21,10 @@ use tower::Service;
 use super::load::{IdentityPem, VERSIONS, provider, setup_error};
 use super::server::ServerTls;
 use super::validity::Validity;
-use super::{Alpn, ConnectError, IdentityFiles, Reloaded, TlsError, pem};
+use super::{Alpn, ConnectError, IdentityFiles, TlsError, pem};
 use crate::net::{self, DialError, Transport};
 use crate::security::file::read_public;
-use crate::security::reload::{FileSource, LiveValue, reload_every};
+use crate::security::reload::{FileSource, LiveValue, Reload, reload_every};
 
 /// The servers that a client trusts, and its own certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,8 +54,8 @@ impl ClientTls {
     }
 
     /// Reloads the files if they changed. If they can't be used, the old ones stay in use. Blocks on the disk.
-    pub(crate) fn reload_if_changed(&self) -> Reloaded {
-        self.current.reload_if_changed().into()
+    pub(crate) fn reload_if_changed(&self) -> Reload {
+        self.current.reload_if_changed()
     }
 
     /// Why the last reload has rejected the files, if it has.

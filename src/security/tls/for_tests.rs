@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use super::{ClientTls, TlsConnector};
 
-pub use super::load::Reloaded;
 pub use super::server::{Alpn, TlsAcceptor};
 pub use super::server::{ServerTls, TlsFiles};
 

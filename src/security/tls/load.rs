@@ -10,7 +10,6 @@ use rustls::{Error, InconsistentKeys, SupportedProtocolVersion, version};
 
 use super::{TlsError, pem};
 use crate::security::file::read_public;
-use crate::security::reload::Comparison;
 use crate::security::{Secret, read_secret};
 
 /// The versions of TLS that are accepted. The library doesn't have 1.0 and 1.1.
@@ -23,27 +22,6 @@ pub struct IdentityFiles {
     pub cert: PathBuf,
     /// A PEM file: the certificate's private key. It must be readable only by its owner.
     pub key: PathBuf,
-}
-
-/// The result of reloading certificates and keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reloaded {
-    /// The files match the current configuration.
-    Unchanged,
-    /// The files changed, and new connections use them.
-    Changed,
-    /// The files can't be used; the previous configuration stays in use.
-    Refused,
-}
-
-impl From<Comparison> for Reloaded {
-    fn from(comparison: Comparison) -> Reloaded {
-        match comparison {
-            Comparison::Unchanged | Comparison::Restored => Reloaded::Unchanged,
-            Comparison::Replaced => Reloaded::Changed,
-            Comparison::Rejected(_) => Reloaded::Refused,
-        }
-    }
 }
 
 /// The contents of the files of an identity.

@@ -28,7 +28,6 @@ pub(crate) use client::{TlsConnector, open};
 pub use error::TlsError;
 pub(crate) use error::{AcceptError, ConnectError, SubjectError};
 pub use load::IdentityFiles;
-pub(crate) use load::Reloaded;
 pub(crate) use other_client::{NamedPem, client_config};
 pub(crate) use server::{Alpn, ServerTls, TlsAcceptor, TlsFiles};
 pub(crate) use subject::{CertificateSubject, peer_subject};

@@ -17,9 +17,9 @@ use tokio_rustls::server::TlsStream;
 
 use super::load::{IdentityPem, VERSIONS, provider, setup_error};
 use super::validity::Validity;
-use super::{AcceptError, IdentityFiles, Reloaded, TlsError, pem};
+use super::{AcceptError, IdentityFiles, TlsError, pem};
 use crate::security::file::read_public;
-use crate::security::reload::{FileSource, LiveValue};
+use crate::security::reload::{FileSource, LiveValue, Reload};
 
 /// The files of a server: its certificate, and the CAs that sign the certificates of its clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,8 +56,8 @@ impl ServerTls {
     }
 
     /// Reloads the files if they changed. If they can't be used, the old certificate stays. Blocks on the disk.
-    pub fn reload_if_changed(&self) -> Reloaded {
-        self.current.reload_if_changed().into()
+    pub fn reload_if_changed(&self) -> Reload {
+        self.current.reload_if_changed()
     }
 
     /// Why the last reload has rejected the files, if it has.

@@ -141,7 +141,7 @@ impl Verifier {
     /// Reloads the keys if their files changed. If those can't be used, the old keys stay, unless a file was emptied or
     /// deleted. Call this every second. It blocks on the disk, so async code must not call it.
     pub fn reload_if_changed(&self) -> Reload {
-        self.keys.reload_if_changed().into()
+        self.keys.reload_if_changed()
     }
 
     /// Why the last reload has rejected the files, if it has.

@@ -76,7 +76,7 @@ impl Users {
     }
 
     pub(in crate::security) fn reload_if_changed(&self) -> Reload {
-        self.accounts.reload_if_changed().into()
+        self.accounts.reload_if_changed()
     }
 
     /// Why the last reload has rejected the files, if it has.

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use proglog::testing::security::Reload;
-use proglog::testing::security::tls::Reloaded;
 
 use crate::callers::{Callers, write};
 use crate::security::server::{Caller, Mode, Server};
@@ -36,7 +35,7 @@ async fn nothing_fails_while_files_are_swapped() {
         for round in 0..10 {
             let before = n_responses.load(Ordering::Acquire);
             callers.server("server");
-            assert_eq!(tls.reload_if_changed(), Reloaded::Changed);
+            assert_eq!(tls.reload_if_changed(), Reload::Reloaded);
             write(&callers.path("policy.csv"), &format!("{POLICY}p, new{round}, *, consume\n"));
             assert_eq!(guard.reload_if_changed()[1], Reload::Reloaded);
             // The subject that the new policy adds is accepted, and so are those of the old one.
@@ -61,7 +60,7 @@ async fn files_that_can_not_be_used_change_nothing() {
     write(&callers.path("server.pem"), "nonsense");
     write(&callers.path("policy.csv"), "p, root, *, fly\n");
     let tls = server.protection.tls.clone().expect("TLS");
-    assert_eq!(tls.reload_if_changed(), Reloaded::Refused);
+    assert!(matches!(tls.reload_if_changed(), Reload::Refused(_)));
     let guard = server.protection.guard.clone().expect("a guard");
     assert!(matches!(guard.reload_if_changed()[1], Reload::Refused(_)));
     assert_eq!(caller.http("GET", "/v1/records/0").await.expect("a response").0, 200);

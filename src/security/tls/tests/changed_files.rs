@@ -10,7 +10,8 @@ use tracing_subscriber::fmt::MakeWriter;
 use super::ca::{HOST, PemIdentity};
 use super::ca::{TestCa, TestDir, client, expired, server, set_mode, set_modified};
 use super::pair::{MAX_WAIT, connect};
-use crate::security::tls::{IdentityFiles, Reloaded, ServerTls, TlsFiles};
+use crate::security::reload::Reload;
+use crate::security::tls::{IdentityFiles, ServerTls, TlsFiles};
 
 #[tokio::test]
 async fn a_new_certificate_is_for_new_connections() {
@@ -19,10 +20,10 @@ async fn a_new_certificate_is_for_new_connections() {
     let server = dir.server(&ca.server(), None);
     let client = dir.client(&ca, None);
     let mut open = connect(&server, &client).await.expect("a connection");
-    assert_eq!(server.reload_if_changed(), Reloaded::Unchanged);
+    assert_eq!(server.reload_if_changed(), Reload::Unchanged);
     dir.identity("server", &ca.server());
-    assert_eq!(server.reload_if_changed(), Reloaded::Changed);
-    assert_eq!(server.reload_if_changed(), Reloaded::Unchanged);
+    assert_eq!(server.reload_if_changed(), Reload::Reloaded);
+    assert_eq!(server.reload_if_changed(), Reload::Unchanged);
     open.talk().await;
     let mut new = connect(&server, &client).await.expect("another connection");
     new.talk().await;
@@ -38,7 +39,7 @@ async fn a_client_takes_new_files_too() {
     let client = dir.client(&ca, None);
     assert!(connect(&server, &client).await.is_err(), "not trusted yet");
     dir.write("ca.pem", &format!("{}{}", ca.pem(), next.pem()));
-    assert_eq!(client.reload_if_changed(), Reloaded::Changed);
+    assert_eq!(client.reload_if_changed(), Reload::Reloaded);
     connect(&server, &client).await.expect("both are trusted");
 }
 
@@ -49,7 +50,7 @@ fn files_are_replaced_in_any_way() {
     let files = dir.server_files(&ca.server(), None);
     let server = ServerTls::load(files.clone()).expect("TLS");
     let IdentityFiles { cert, key } = files.identity;
-    let changed = |how| assert_eq!(server.reload_if_changed(), Reloaded::Changed, "{how}");
+    let changed = |how| assert_eq!(server.reload_if_changed(), Reload::Reloaded, "{how}");
 
     // The files are written over, and get their old times back: only the bytes differ.
     let times = [&cert, &key].map(|path| fs::metadata(path).expect("a file").modified());
@@ -83,7 +84,7 @@ fn a_link_is_swapped() {
     let server = ServerTls::load(TlsFiles { identity, client_ca: None }).expect("TLS");
     symlink("..2", dir.path("..tmp")).expect("a link");
     fs::rename(dir.path("..tmp"), dir.path("..data")).expect("a swap");
-    assert_eq!(server.reload_if_changed(), Reloaded::Changed);
+    assert_eq!(server.reload_if_changed(), Reload::Reloaded);
 }
 
 #[tokio::test]
@@ -107,19 +108,19 @@ async fn a_broken_file_changes_nothing() {
     ] {
         let before = fs::read(path).expect("a file");
         fs::write(path, text).expect("a file");
-        assert_eq!(server.reload_if_changed(), Reloaded::Refused, "{what}");
-        assert_eq!(server.reload_if_changed(), Reloaded::Refused, "{what}");
+        assert!(matches!(server.reload_if_changed(), Reload::Refused(_)), "{what}");
+        assert!(matches!(server.reload_if_changed(), Reload::Refused(_)), "{what}");
         connect(&server, &client).await.expect(what).talk().await;
         fs::write(path, before).expect("a file");
-        assert_eq!(server.reload_if_changed(), Reloaded::Unchanged, "{what}");
+        assert_eq!(server.reload_if_changed(), Reload::Restored, "{what}");
     }
     set_mode(&key, 0o644);
-    assert_eq!(server.reload_if_changed(), Reloaded::Refused, "others can read the key");
+    assert!(matches!(server.reload_if_changed(), Reload::Refused(_)), "others can read the key");
     set_mode(&key, 0o600);
     fs::remove_file(&cert).expect("a file");
-    assert_eq!(server.reload_if_changed(), Reloaded::Refused, "no file");
+    assert!(matches!(server.reload_if_changed(), Reload::Refused(_)), "no file");
     dir.identity("server", &next);
-    assert_eq!(server.reload_if_changed(), Reloaded::Changed);
+    assert_eq!(server.reload_if_changed(), Reload::Reloaded);
     connect(&server, &client).await.expect("a connection").talk().await;
 }
 
@@ -194,7 +195,7 @@ fn a_certificate_that_is_not_valid_now_causes_a_warning() {
         let mut params = client("x");
         params.not_after = rcgen::date_time_ymd(2030, 1, 1);
         dir.identity("server", &ca.sign(&params));
-        assert_eq!(server.reload_if_changed(), Reloaded::Changed);
+        assert_eq!(server.reload_if_changed(), Reload::Reloaded);
         assert_eq!(server.not_after(), 1_893_456_000);
     });
     assert!(lines[0].contains("server.pem expired at 2001-01-01T00:00:00Z"), "{lines:?}");

@@ -6,7 +6,8 @@ use rustls::HandshakeKind;
 
 use super::ca::{TestCa, TestDir};
 use super::pair::connect;
-use crate::security::tls::{ClientTls, Reloaded, ServerTls, peer_subject};
+use crate::security::reload::Reload;
+use crate::security::tls::{ClientTls, ServerTls, peer_subject};
 
 /// Connects twice, and returns the kind of the second handshake.
 async fn second_handshake(server: &Arc<ServerTls>, client: &ClientTls) -> HandshakeKind {
@@ -45,7 +46,7 @@ async fn no_session_outlives_a_certificate_of_the_server() {
     let client = dir.client(&ca, None);
     assert_eq!(second_handshake(&server, &client).await, HandshakeKind::Resumed);
     dir.identity("server", &ca.server());
-    assert_eq!(server.reload_if_changed(), Reloaded::Changed);
+    assert_eq!(server.reload_if_changed(), Reload::Reloaded);
     let pair = connect(&server, &client).await.expect("a connection");
     assert!(!matches!(pair.kind(), HandshakeKind::Resumed), "{:?}", pair.kind());
 }
@@ -60,7 +61,7 @@ async fn a_client_is_out_once_its_ca_is() {
     let mut open = connect(&server, &client).await.expect("a connection");
     open.talk().await;
     dir.write("client-ca.pem", &next.pem());
-    assert_eq!(server.reload_if_changed(), Reloaded::Changed);
+    assert_eq!(server.reload_if_changed(), Reload::Reloaded);
     let rejected = connect(&server, &client).await.expect_err("its CA is gone");
     assert!(rejected.server.expect("an error").to_string().contains("UnknownIssuer"));
     let client = dir.client(&ca, Some(&next.client("root")));
