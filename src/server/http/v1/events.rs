@@ -7,11 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures_util::stream::{self, Stream, StreamExt};
 use hyper::StatusCode;
-use hyper::header::{HeaderName, HeaderValue};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::accept::EVENTS;
@@ -50,12 +49,8 @@ pub(super) async fn respond(context: Context, query: ListQuery) -> Result<Respon
         Ok(Start::Events(first, reader)) => {
             (first, EventSource::Log(reader, Arc::clone(&app.response_budget)))
         }
-        Ok(Start::Complete) => {
-            // This status tells the client that it has all of the range, so that it doesn't reconnect.
-            let mut response = Response::new(Body::empty());
-            *response.status_mut() = StatusCode::NO_CONTENT;
-            return Ok(response);
-        }
+        // This status tells the client that it has all of the range, so that it doesn't reconnect.
+        Ok(Start::Complete) => return Ok(StatusCode::NO_CONTENT.into_response()),
         Err(ServiceError {
             code:
                 StableCode::Starting
@@ -70,12 +65,9 @@ pub(super) async fn respond(context: Context, query: ListQuery) -> Result<Respon
 
     let rest = follow(source, peer, app.shutdown.clone(), on_shutdown, KEEP_ALIVE);
     let events = stream::once(async { Ok(first) }).chain(rest);
-    let mut response = response(EVENTS, Body::from_stream(events));
+    let response = response(EVENTS, Body::from_stream(events));
     // Without this header, nginx holds events back until its buffer is full.
-    response
-        .headers_mut()
-        .insert(HeaderName::from_static("x-accel-buffering"), HeaderValue::from_static("no"));
-    Ok(response)
+    Ok(([("x-accel-buffering", "no")], response).into_response())
 }
 
 /// How a stream begins.

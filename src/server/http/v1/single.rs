@@ -2,7 +2,7 @@
 
 use axum::body::Body;
 use axum::extract::Request;
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use crc_fast::CrcAlgorithm;
 use http_range_header::{EndPosition, StartPosition, SyntacticallyCorrectRange};
@@ -120,11 +120,11 @@ impl Entity {
     ) -> Result<Response, RequestError> {
         let tag = self.tag();
         let mut response = if is_known(headers, &tag) {
-            with_status(StatusCode::NOT_MODIFIED, Bytes::new())
+            StatusCode::NOT_MODIFIED.into_response()
         } else {
             match self.range(method, headers, &tag)? {
                 Some((first, last)) => self.part(first, last),
-                None => with_status(StatusCode::OK, self.bytes.clone()),
+                None => Response::new(Body::from(self.bytes.clone())),
             }
         };
         let response_headers = response.headers_mut();
@@ -190,19 +190,13 @@ impl Entity {
 
     fn part(&self, first: u64, last: u64) -> Response {
         let bytes = self.bytes.slice(first as usize..=last as usize);
-        let mut response = with_status(StatusCode::PARTIAL_CONTENT, bytes);
+        let mut response = (StatusCode::PARTIAL_CONTENT, Body::from(bytes)).into_response();
         let range = format!("bytes {first}-{last}/{}", self.bytes.len());
         if let Ok(range) = HeaderValue::try_from(range) {
             response.headers_mut().insert(CONTENT_RANGE, range);
         }
         response
     }
-}
-
-fn with_status(status: StatusCode, bytes: Bytes) -> Response {
-    let mut response = Response::new(Body::from(bytes));
-    *response.status_mut() = status;
-    response
 }
 
 /// Whether the client has the record already.
