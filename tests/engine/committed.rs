@@ -137,7 +137,7 @@ fn readers_of_a_purged_member_see_no_end_before_the_beginning() {
     let member = member.expect("a new member");
     member.save_committed().expect("a write");
     let records = [NewRecord::new(&[7; 400])];
-    let payload = Payload::Batch { records: &records, expected_offset: None };
+    let payload = Payload::Batch(&records);
     let id = |index| EntryId { index, term: 1 };
     let entries = (0..10).map(|index| NewEntry { id: id(index), payload: payload.clone() });
     member.append(&entries.collect::<Vec<_>>()).expect("entries");

@@ -119,13 +119,11 @@ pub(crate) fn append(wal: &MemberLog, entries: &[EntryOf<Types>]) -> Result<(), 
             EntryPayload::Membership(members) => {
                 Payload::Control(Control::Membership(membership_codec::encode(members)))
             }
-            EntryPayload::Normal(_) => {
-                Payload::Batch { records: record.as_slice(), expected_offset: None }
-            }
+            EntryPayload::Normal(_) => Payload::Batch(record.as_slice()),
         };
         wal::NewEntry { id: entry_id(entry.log_id), payload }
     });
-    wal.append(&entries.collect::<Vec<_>>()).map(drop)
+    wal.append(&entries.collect::<Vec<_>>())
 }
 
 #[test]

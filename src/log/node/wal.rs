@@ -21,7 +21,6 @@ mod read;
 #[cfg(test)]
 mod tests;
 
-use std::iter;
 use std::path::Path;
 
 use crate::locks::{Mutex, MutexGuard};
@@ -39,7 +38,7 @@ use entry_index::{Batch, EntryIndex};
 
 pub use crate::log::raft::{Boundary, Control, NodeIdentity, Vote};
 pub use crate::log::types::EntryId;
-pub use entry::{AppendedEntry, Lag, NewEntry, Payload, StoredEntry, StoredPayload};
+pub use entry::{Lag, NewEntry, Payload, StoredEntry, StoredPayload};
 pub use open::{Seat, Summary};
 
 /// The Raft log of one cluster node. Threads share it by reference or in an `Arc`.
@@ -290,59 +289,29 @@ impl RaftFiles {
     }
 }
 
-/// The results of appending the run of batches with which a call's entries begin.
-#[derive(Default)]
-struct Batches {
-    appended: Vec<(EntryId, Appended)>,
-    /// Why the next batch was rejected.
-    rejection: Option<LogError>,
-}
-
 /// Appends entries.
 impl MemberLog {
-    /// Appends entries, and returns the result of each. They can be read at once, but are durable only after
-    /// [`MemberLog::sync`].
+    /// Appends entries. They can be read at once, but are durable only after [`MemberLog::sync`].
     ///
     /// # Errors
     /// - `EntryRefused`: it doesn't follow the last entry, or isn't a whole batch; `RecordTooLarge`, `BatchTooLarge`,
     ///   `ReservedType`, `EmptyBatch`. Those before it were appended.
     /// - Why the log rejects entries, or an I/O error. Then it rejects entries until it's opened again, or resumed.
-    pub fn append(&self, entries: &[NewEntry<'_>]) -> Result<Vec<AppendedEntry>, LogError> {
+    pub fn append(&self, entries: &[NewEntry<'_>]) -> Result<(), LogError> {
         let mut files = self.files();
         // A control entry may fit on a disk that is too full for records. Batches are checked later.
         files.check_controls(&self.log)?;
         self.check_order(entries)?;
 
-        let mut stored = Vec::with_capacity(entries.len());
-        while let Some(next) = entries.get(stored.len()) {
-            if let Payload::Control(_) = next.payload {
-                let controls =
-                    entries[stored.len()..].iter().map_while(|entry| match &entry.payload {
-                        Payload::Control(control) => Some((entry.id, control.clone())),
-                        Payload::Batch { .. } | Payload::Frames(_) => None,
-                    });
-                let controls: Vec<_> = controls.collect();
-                stored.extend(iter::repeat_n(AppendedEntry::Control, controls.len()));
-                self.append_controls(&mut files, controls)?;
-                continue;
-            }
-
-            let Batches { appended, rejection } = self.append_batches(&entries[stored.len()..])?;
-            stored.extend(appended.iter().map(|(_, appended)| AppendedEntry::Records {
-                first: appended.first_offset,
-                next: appended.last_offset.next(),
-            }));
-            match rejection {
-                None => {}
-                Some(LogError::OffsetMismatch { expected, next }) => {
-                    let void = Control::Void { expected, next };
-                    self.append_controls(&mut files, vec![(entries[stored.len()].id, void)])?;
-                    stored.push(AppendedEntry::Void { expected, next });
-                }
-                Some(rejection) => return Err(rejection),
+        let is_control = |entry: &NewEntry<'_>| matches!(entry.payload, Payload::Control(_));
+        for run in entries.chunk_by(|one, next| is_control(one) == is_control(next)) {
+            if is_control(&run[0]) {
+                self.append_controls(&mut files, run)?;
+            } else {
+                self.append_batches(run)?;
             }
         }
-        Ok(stored)
+        Ok(())
     }
 
     /// Checks that the indexes have no gap, and that terms never fall.
@@ -368,13 +337,16 @@ impl MemberLog {
     fn append_controls(
         &self,
         files: &mut RaftFiles,
-        controls: Vec<(EntryId, Control)>,
+        entries: &[NewEntry<'_>],
     ) -> Result<(), LogError> {
         self.log.sync()?;
         self.log.writer().discard_rejected()?;
         let next_offset = self.log.append_offset();
-        let entry = |(id, control)| ControlEntry { id, next_offset, control };
-        let controls: Vec<ControlEntry> = controls.into_iter().map(entry).collect();
+        let controls = entries.iter().filter_map(|entry| {
+            let Payload::Control(control) = &entry.payload else { return None };
+            Some(ControlEntry { id: entry.id, next_offset, control: control.clone() })
+        });
+        let controls: Vec<ControlEntry> = controls.collect();
         files.journal.add_entries(&controls)?;
         let mut index = self.index();
         index.last = controls.last().map(|entry| entry.id).or(index.last);
@@ -382,31 +354,25 @@ impl MemberLog {
         Ok(())
     }
 
-    /// Writes the batches at the start of `entries` with one call, up to the first one that is rejected.
-    fn append_batches(&self, entries: &[NewEntry<'_>]) -> Result<Batches, LogError> {
-        let mut batches = Batches::default();
+    /// Writes batches with one call, up to the first one that is rejected.
+    fn append_batches(&self, entries: &[NewEntry<'_>]) -> Result<(), LogError> {
         let mut writer = self.log.writer();
-        for entry in entries {
-            match stage(&mut writer, entry) {
-                Ok(Some(appended)) => batches.appended.push((entry.id, appended)),
-                Ok(None) => break,
-                Err(rejection) => {
-                    batches.rejection = Some(rejection);
-                    break;
-                }
-            }
-        }
+        let mut staged = Vec::new();
+        let accepted: Result<(), LogError> = entries.iter().try_for_each(|entry| {
+            staged.extend(stage(&mut writer, entry)?.map(|appended| (entry.id, appended)));
+            Ok(())
+        });
         let written = writer.write_staged();
         drop(writer);
         // Before a write failed, an earlier one may have filled a segment.
         let next_offset = self.log.append_offset();
         let mut index = self.index();
-        for &(id, Appended { first_offset, last_offset, .. }) in &batches.appended {
+        for (id, Appended { first_offset, last_offset, .. }) in staged {
             if last_offset < next_offset {
                 index.add_batch(Batch { id, first_offset }, last_offset.next());
             }
         }
-        written.map(|()| batches)
+        written.and(accepted)
     }
 }
 
@@ -414,8 +380,8 @@ impl MemberLog {
 fn stage(writer: &mut Writer, entry: &NewEntry<'_>) -> Result<Option<Appended>, LogError> {
     match &entry.payload {
         Payload::Control(_) => Ok(None),
-        Payload::Batch { records, expected_offset } => {
-            let size = writer.check(records.iter(), *expected_offset)?;
+        Payload::Batch(records) => {
+            let size = writer.check(records.iter(), None)?;
             writer.roll_if_full(size)?;
             writer.stage(records.iter(), entry.id, size, Origin::default(), None).map(Some)
         }

@@ -18,11 +18,11 @@ pub(super) fn id(index: u64, term: u64) -> EntryId {
 
 /// Appends what another node's log holds.
 pub(super) fn receive(log: &MemberLog, id: EntryId, frames: &[u8]) -> Result<(), LogError> {
-    log.append(&[NewEntry { id, payload: Payload::Frames(frames) }]).map(drop)
+    log.append(&[NewEntry { id, payload: Payload::Frames(frames) }])
 }
 
 pub(super) fn store_blank(log: &MemberLog, id: EntryId) -> Result<(), LogError> {
-    log.append(&[NewEntry { id, payload: Payload::Control(Control::Blank) }]).map(drop)
+    log.append(&[NewEntry { id, payload: Payload::Control(Control::Blank) }])
 }
 
 pub(super) fn frames_of(log: &MemberLog, index: u64) -> Vec<u8> {

@@ -8,8 +8,7 @@ use std::sync::Arc;
 
 use proglog::log::{Header, LogConfig, LogError, NewRecord, Offset, Record};
 use proglog::testing::log::member::{
-    AppendedEntry, Boundary, Control, EntryId, MemberLog, NewEntry, Payload, StoredEntry,
-    StoredPayload,
+    Boundary, Control, EntryId, MemberLog, NewEntry, Payload, StoredEntry, StoredPayload,
 };
 
 use super::memory_disk::MemoryDisk;
@@ -59,25 +58,16 @@ impl Request {
             Request::Control(_) => Vec::new(),
             Request::Batch { records, .. } => records.iter().map(to_new).collect(),
         };
+        let next = log.start_of(id.index)?;
         let payload = match self {
             Request::Control(control) => Payload::Control(control.clone()),
-            Request::Batch { expected_offset, .. } => {
-                Payload::Batch { records: &new, expected_offset: *expected_offset }
+            &Request::Batch { expected_offset: Some(expected), .. } if expected != next => {
+                Payload::Control(Control::Void { expected, next })
             }
+            Request::Batch { .. } => Payload::Batch(&new),
         };
-        let results = log.append(&[NewEntry { id, payload }])?;
-        let stored = self.find_in(log, id)?.expect("the entry that was just appended");
-        let payload = &stored.payload;
-        let result_holds = match results[..] {
-            [AppendedEntry::Control] => matches!(self, Request::Control(_)),
-            [AppendedEntry::Void { expected, next }] => {
-                *payload == StoredPayload::Control(Control::Void { expected, next })
-            }
-            [AppendedEntry::Records { first, next }] => next.0 - first.0 == new.len() as u64,
-            _ => false,
-        };
-        assert!(result_holds, "{results:?} for {stored:?}");
-        Ok(stored)
+        log.append(&[NewEntry { id, payload }])?;
+        Ok(self.find_in(log, id)?.expect("the entry that was just appended"))
     }
 
     /// The entry that is stored for it, if there is one.

@@ -304,7 +304,7 @@ fn a_member_whose_index_had_no_space_is_closed_cleanly() {
     let log = log.expect("a new member");
     let append = |index, n_records| {
         let records = vec![NewRecord::new(b"x"); n_records];
-        let payload = Payload::Batch { records: &records, expected_offset: None };
+        let payload = Payload::Batch(&records);
         log.append(&[NewEntry { id: id(index, 1), payload }])
     };
     for index in 0..10 {

@@ -27,7 +27,7 @@ fn a_received_batch_is_the_one_that_the_leader_stored() {
     for log in [&leader, &log] {
         store_blank(log, id(0, 3)).expect("an entry");
     }
-    let payload = Payload::Batch { records: &new, expected_offset: None };
+    let payload = Payload::Batch(&new);
     leader.append(&[NewEntry { id: id(1, 5), payload }]).expect("a batch");
     let frames = frames_of(&leader, 1);
     receive(&log, id(1, 5), &frames).expect("the leader's batch");
@@ -210,7 +210,7 @@ fn the_limits_of_this_node_do_not_apply_to_what_others_have_accepted() {
     store_blank(&log, id(0, 3)).expect("an entry");
     let value = [7; 5000];
     let new = [NewRecord::new(&value)];
-    let payload = Payload::Batch { records: &new, expected_offset: None };
+    let payload = Payload::Batch(&new);
     let own = log.append(&[NewEntry { id: id(1, 3), payload }]);
     assert!(matches!(own, Err(LogError::RecordTooLarge { .. })), "{own:?}");
     receive(&log, id(1, 3), &to_frames(&batch(1, 0, &[&value, &value]))).expect("a batch");

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use proglog::log::{LogConfig, LogReader, NewRecord, Offset, Verdict};
 use proglog::testing::log::member::{
-    AppendedEntry, Boundary, Control, EntryId, MemberLog, NewEntry, Payload, Vote,
+    Boundary, Control, EntryId, MemberLog, NewEntry, Payload, Vote,
 };
 
 use crate::format::{assert_same_files, batches, files, golden};
@@ -24,22 +24,21 @@ fn write_member(dir: &Path) {
         id: EntryId { index, term: 1 },
         payload: Payload::Control(control),
     };
-    let batch = |index, records, expected: Option<u64>| NewEntry {
+    let batch = |index, records| NewEntry {
         id: EntryId { index, term: 1 },
-        payload: Payload::Batch { records, expected_offset: expected.map(Offset) },
+        payload: Payload::Batch(records),
     };
     let entries = [
         control(0, Control::Membership(b"the members, as a consensus layer encodes them".to_vec())),
         control(1, Control::Blank),
-        batch(2, &new[..3], None),
-        batch(3, &new[3..4], Some(3)),
-        batch(4, &new[4..5], Some(9)),
-        batch(5, &new[4..9], Some(4)),
+        batch(2, &new[..3]),
+        batch(3, &new[3..4]),
+        control(4, Control::Void { expected: Offset(9), next: Offset(4) }),
+        batch(5, &new[4..9]),
         control(6, Control::Floor(Offset(1))),
-        batch(7, &new[9..], None),
+        batch(7, &new[9..]),
     ];
-    let stored = member.append(&entries).expect("entries");
-    assert_eq!(stored[4], AppendedEntry::Void { expected: Offset(9), next: Offset(4) });
+    member.append(&entries).expect("entries");
     member.save_vote(Vote { term: 1, node: Some(7), committed: true }).expect("a vote");
     member.purge(EntryId { index: 1, term: 1 }).expect("a purge");
     member.commit(6).expect("a commit");

@@ -6,7 +6,7 @@ use std::rc::Rc;
 
 use proglog::log::LogError;
 use proglog::testing::log::member::{
-    AppendedEntry, Boundary, EntryId, MemberLog, StoredEntry, StoredPayload, Vote,
+    Boundary, EntryId, MemberLog, StoredEntry, StoredPayload, Vote,
 };
 
 use super::cluster::{Cluster, ClusterEntry, parse_as_synced};
@@ -67,12 +67,14 @@ impl Promises {
     ) -> Result<(), LogError> {
         let new: Vec<_> = entries.iter().map(|entry| entry.stored.as_received()).collect();
         let last = entries.last().map_or(log.last(), |entry| Some(entry.id()));
-        let stored = log.append(&new)?;
-        for (stored, entry) in stored.iter().zip(entries) {
-            let AppendedEntry::Records { first, next } = stored else { continue };
-            assert_eq!((*first, *next), (entry.records[0].record.offset, entry.next_offset));
+        log.append(&new)?;
+        for entry in entries {
+            let Some(first) = entry.records.first() else { continue };
+            let index = entry.id().index;
+            let offsets = (log.start_of(index)?, log.start_of(index + 1)?);
+            assert_eq!(offsets, (first.record.offset, entry.next_offset));
         }
-        assert_eq!((stored.len(), log.last()), (new.len(), last));
+        assert_eq!(log.last(), last);
         Ok(())
     }
 

@@ -124,9 +124,10 @@ fn after_a_failed_truncation_no_entry_is_accepted_and_lost() {
     disk.fail_next(Call::Remove, EIO);
     log.undo_after(Some(10)).expect_err("nor can it now");
     assert!(!disk.is_to_fail());
-    let payload = Payload::Batch { records: &[NewRecord::new(b"new")], expected_offset: None };
+    let records = [NewRecord::new(b"new")];
+    let payload = Payload::Batch(&records);
     let appended = log.append(&[NewEntry { id: id(11, 4), payload }]);
-    let is_acknowledged = appended.and_then(|_| log.sync()).is_ok();
+    let is_acknowledged = appended.and_then(|()| log.sync()).is_ok();
     drop(log);
     let log = MemberLog::open(&dir.path(), small_segments()).expect("a member");
     let last = if is_acknowledged { id(11, 4) } else { id(10, 3) };

@@ -88,7 +88,8 @@ async fn an_old_folder_raft_is_noticed_by_the_term_of_newer_records() {
     let old = files(&dir.join("raft")).into_iter();
     let old: Vec<_> = old.map(|path| (fs::read(&path).expect("a file"), path)).collect();
     log.save_vote(Vote { term: 3, node: Some(3), committed: true }).expect("a vote");
-    let payload = Payload::Batch { records: &[NewRecord::new(b"x")], expected_offset: None };
+    let records = [NewRecord::new(b"x")];
+    let payload = Payload::Batch(&records);
     log.append(&[NewEntry { id: EntryId { index: 0, term: 3 }, payload }]).expect("an entry");
     drop(log);
     old.iter().for_each(|(bytes, path)| fs::write(path, bytes).expect("a file"));

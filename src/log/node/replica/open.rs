@@ -398,11 +398,11 @@ fn copy(entry: &StoredEntry, wal: &MemberLog) -> Result<(), LogError> {
             offsets = WalEntry::encode_offsets(&[expected, next]);
             (EntryKind::Void, &offsets)
         }
-        StoredPayload::Control(_) => return wal.append(&[entry.as_received()]).map(drop),
+        StoredPayload::Control(_) => return wal.append(&[entry.as_received()]),
     };
     let records = &[WalEntry { kind, bytes }.to_record()];
-    let payload = Payload::Batch { records, expected_offset: None };
-    wal.append(&[NewEntry { id: entry.id, payload }]).map(drop)
+    let payload = Payload::Batch(records);
+    wal.append(&[NewEntry { id: entry.id, payload }])
 }
 
 /// The largest frame that nodes can send to each other.
@@ -702,7 +702,8 @@ impl Replica {
         let bytes = round.encode();
         let entry = WalEntry { kind: EntryKind::Round, bytes: &bytes };
         let id = EntryId { index: last.index + 1, ..last };
-        let payload = Payload::Batch { records: &[entry.to_record()], expected_offset: None };
+        let records = [entry.to_record()];
+        let payload = Payload::Batch(&records);
         self.wal.append(&[NewEntry { id, payload }])?;
         self.wal.sync()?;
         self.wal.commit(id.index)?;

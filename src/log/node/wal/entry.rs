@@ -2,7 +2,7 @@
 
 use crate::log::format::record::NewRecord;
 use crate::log::raft::Control;
-use crate::log::types::{EntryId, Offset};
+use crate::log::types::EntryId;
 
 /// An entry to be appended.
 #[derive(Clone, Debug)]
@@ -18,39 +18,12 @@ pub struct NewEntry<'a> {
 pub enum Payload<'a> {
     /// A control entry, which holds no records.
     Control(Control),
-    /// A batch that was given to the leader. The log gives its records their offsets, and timestamps to those without
-    /// one.
-    Batch {
-        /// The records, at least one.
-        records: &'a [NewRecord<'a>],
-        /// The offset that the first record has to get. If it gets another one, the log stores a [`Control::Void`]
-        /// instead.
-        expected_offset: Option<Offset>,
-    },
+    /// A batch of at least one record that was given to the leader. The log gives the records their offsets, and
+    /// timestamps to those without one.
+    Batch(&'a [NewRecord<'a>]),
     /// A batch replicated from the leader: its frames, as [`StoredPayload::Frames`] has them. The records keep offsets,
     /// timestamps and types, whatever this node's limits are.
     Frames(&'a [u8]),
-}
-
-/// The result of appending an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AppendedEntry {
-    /// A control entry was stored.
-    Control,
-    /// The records of a batch were stored.
-    Records {
-        /// The offset of the first record.
-        first: Offset,
-        /// The offset after the last record.
-        next: Offset,
-    },
-    /// The batch was rejected, and a [`Control::Void`] took its place: it expected another offset.
-    Void {
-        /// The offset that the batch expected.
-        expected: Offset,
-        /// The offset that it would have got.
-        next: Offset,
-    },
 }
 
 /// An entry that was read from the log.

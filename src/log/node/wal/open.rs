@@ -430,7 +430,7 @@ impl MemberLog {
         let term = newest.map_or(0, |newest| newest + 1);
         self.save_vote(Vote { term, node: Some(node), committed: true })?;
         let id = EntryId { index: last.map_or(0, |last| last.index + 1), term };
-        self.append(&[NewEntry { id, payload: Payload::Control(control) }]).map(drop)
+        self.append(&[NewEntry { id, payload: Payload::Control(control) }])
     }
 }
 

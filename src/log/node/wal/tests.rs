@@ -30,7 +30,7 @@ fn blank(index: u64, term: u64) -> NewEntry<'static> {
 }
 
 fn batch<'a>(index: u64, term: u64, records: &'a [NewRecord<'a>]) -> NewEntry<'a> {
-    NewEntry { id: id(index, term), payload: Payload::Batch { records, expected_offset: None } }
+    NewEntry { id: id(index, term), payload: Payload::Batch(records) }
 }
 
 /// A log with the entries 0 to 9 of term 1: a blank one, and batches of two records.
@@ -39,9 +39,8 @@ fn with_ten() -> (TempDir, MemberLog) {
     let records = [NewRecord::new(b"first"), NewRecord::new(&[7; 200])];
     let batches = (1..10).map(|index| batch(index, 1, &records));
     let entries: Vec<_> = [blank(0, 1)].into_iter().chain(batches).collect();
-    let stored = member.append(&entries).expect("entries");
-    assert_eq!(stored[0], AppendedEntry::Control);
-    assert_eq!(stored[9], AppendedEntry::Records { first: Offset(16), next: Offset(18) });
+    member.append(&entries).expect("entries");
+    assert_eq!([9, 10].map(|index| member.start_of(index).expect("an offset").0), [16, 18]);
     (dir, member)
 }
 
@@ -98,29 +97,12 @@ fn another_leaders_entries_take_the_place_of_truncated_ones() {
     let records = [NewRecord::new(b"another leader's")];
     assert_eq!(member.append(&[blank(8, 2)]).expect_err("a gap").code(), "entry_refused");
     assert_eq!(member.append(&[blank(7, 0)]).expect_err("an old term").code(), "entry_refused");
-    let stored = member.append(&[blank(7, 2), batch(8, 2, &records)]).expect("entries");
-    assert_eq!(stored[1], AppendedEntry::Records { first: Offset(12), next: Offset(13) });
+    member.append(&[blank(7, 2), batch(8, 2, &records)]).expect("entries");
+    assert_eq!([8, 9].map(|index| member.start_of(index).expect("an offset").0), [12, 13]);
     drop(member);
     let member = MemberLog::open(&dir.path().join("log"), small()).expect("the member");
     assert_eq!((member.refusal().is_none(), member.last()), (true, Some(id(8, 2))));
     assert_eq!(member.id_at(7).expect("a control entry"), Some(id(7, 2)));
-}
-
-#[test]
-fn a_batch_that_names_another_offset_becomes_a_void() {
-    let (_dir, member) = with_ten();
-    let records = [NewRecord::new(b"a")];
-    let expecting = |index, offset| NewEntry {
-        id: id(index, 1),
-        payload: Payload::Batch { records: &records, expected_offset: Some(Offset(offset)) },
-    };
-    let stored = member.append(&[expecting(10, 18), expecting(11, 18), expecting(12, 19)]);
-    let void = AppendedEntry::Void { expected: Offset(18), next: Offset(19) };
-    let at = |first| AppendedEntry::Records { first: Offset(first), next: Offset(first + 1) };
-    assert_eq!(stored.expect("entries"), [at(18), void, at(19)]);
-    let entries = member.entries(11..12, u64::MAX).expect("an entry");
-    let control = Control::Void { expected: Offset(18), next: Offset(19) };
-    assert_eq!(entries[0].payload, StoredPayload::Control(control));
 }
 
 #[test]
@@ -305,7 +287,7 @@ fn eviction_follows_the_end_through_all_segments() {
     let records = &[NewRecord::new(&value)];
     let mut evicted = Evicted::default();
     let mut ends = Vec::from_iter((0..32).map(|index| {
-        let payload = Payload::Batch { records, expected_offset: None };
+        let payload = Payload::Batch(records);
         wal.append(&[NewEntry { id: EntryId { index, term: 1 }, payload }]).expect("an entry");
         wal.evict_old_pages(&mut evicted);
         (evicted.0.0, evicted.1 / 1_000_000)

@@ -21,10 +21,10 @@ fn open_old(disk: &MemoryDisk) -> Result<MemberLog, LogError> {
 }
 
 /// Each batch has two records, which name its term.
-fn append(old: &MemberLog, term: u64, control: Option<Control>, expected: Option<u64>) {
+fn append(old: &MemberLog, term: u64, control: Option<Control>) {
     let value = format!("{term}{}", ".".repeat(200));
     let records = &[NewRecord::new(value.as_bytes()); 2];
-    let batch = Payload::Batch { records, expected_offset: expected.map(Offset) };
+    let batch = Payload::Batch(records);
     let id = EntryId { index: old.last().map_or(0, |last| last.index + 1), term };
     old.append(&[NewEntry { id, payload: control.map_or(batch, Payload::Control) }]).unwrap();
 }
@@ -36,11 +36,12 @@ fn old_node(disk: &MemoryDisk, random: &mut Random) -> MemoryDisk {
     let old = MemberLog::create_on(fs, node::dir(), config, IDS, &Boundary::default()).unwrap();
     old.save_vote(VOTE).unwrap();
     for lowest in [1, 3] {
-        append(&old, 1, Some(Control::Membership(vec![lowest as u8])), None);
-        (0..3).for_each(|_| append(&old, 1, None, None));
-        append(&old, 1, None, Some(99));
-        append(&old, 1, Some(Control::Floor(Offset(lowest))), None);
-        append(&old, 1, None, None);
+        append(&old, 1, Some(Control::Membership(vec![lowest as u8])));
+        (0..3).for_each(|_| append(&old, 1, None));
+        let next = old.start_of(u64::MAX).unwrap();
+        append(&old, 1, Some(Control::Void { expected: Offset(99), next }));
+        append(&old, 1, Some(Control::Floor(Offset(lowest))));
+        append(&old, 1, None);
         if lowest == 1 {
             old.commit(COMMITTED).and_then(|()| old.save_committed()).unwrap();
         }
@@ -115,7 +116,7 @@ fn is_migrated_after_going_on(disk: &MemoryDisk, old: &MemberLog) -> bool {
         return false;
     }
     old.undo_after(Some(COMMITTED)).unwrap();
-    append(old, 2, None, None);
+    append(old, 2, None);
     old.close().unwrap();
     let replica = node::open(disk).unwrap();
     apply_all(&replica).unwrap();

@@ -46,9 +46,9 @@ pub(super) fn receive(replica: &Replica, history: &History) -> Result<(), LogErr
 pub(super) fn receive_round(replica: &Replica, bytes: &[u8]) -> Result<(), LogError> {
     let index = n_entries(replica);
     let records = &[WalEntry { kind: EntryKind::Round, bytes }.to_record()];
-    let payload = Payload::Batch { records, expected_offset: None };
+    let payload = Payload::Batch(records);
     let id = EntryId { index: index as u64, term: 1 };
-    replica.wal().append(&[NewEntry { id, payload }]).map(drop)
+    replica.wal().append(&[NewEntry { id, payload }])
 }
 
 /// Commits and applies all that the WAL has.
