@@ -78,7 +78,10 @@ fn what_is_printed_is_a_file_with_the_same_settings() {
         assert_eq!(said.all.len(), read.all.len());
         for (said, read) in said.all.iter().zip(&read.all) {
             assert_eq!((said.dotted(), &said.value), (read.dotted(), &read.value));
-            let is_from_file = matches!(&read.source, SettingSource::File { path: from, .. } if Path::new(from) == path);
+            let is_from_file = match &read.source {
+                SettingSource::File { path: from, .. } => Path::new(from) == path,
+                _ => false,
+            };
             assert_eq!(is_from_file, said.value.is_some(), "{}", read.dotted());
         }
     }
