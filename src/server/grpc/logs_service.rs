@@ -24,7 +24,7 @@ use crate::wire::v1::{self, cursor_update, reset_group_request};
 type Responded<T> = Result<Response<T>, Status>;
 
 impl LogService {
-    /// The name and the id of the log in a message. A caller that doesn't meet `need` is denied before the id is parsed.
+    /// The name and the id of a message's log. A caller that doesn't meet `need` is denied before the id is parsed.
     pub(super) fn permitted<T>(
         &self,
         request: &Request<T>,

@@ -126,12 +126,6 @@ pub(in crate::server::kafka) struct Group<T> {
     pub(super) replies: Vec<(T, Reply)>,
 }
 
-impl<T> Default for Group<T> {
-    fn default() -> Group<T> {
-        Group::after(0)
-    }
-}
-
 impl<T> Group<T> {
     /// A group without members, whose first generation will follow this one.
     pub(super) const fn after(generation: i32) -> Group<T> {

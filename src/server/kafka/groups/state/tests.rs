@@ -44,7 +44,7 @@ impl World {
         let mut clients = vec![Client::default(); n_clients];
         clients[n_clients - 1].member.instance = Some("static".into());
         World {
-            group: Default::default(),
+            group: Group::after(0),
             now: Instant::now(),
             clients,
             waiting: Default::default(),
