@@ -2,12 +2,15 @@
 //!
 //! Appends wait, within a budget, for a storage thread (`pool`). That passes all waiting batches of a log to it as one
 //! group commit (`group`), so concurrent requests share one write and one sync, and no worker of the runtime blocks in
-//! `fdatasync`. `open_log` has the state of one log, and `storage` has what all logs of a server share.
+//! `fdatasync`. `open_log` has the state of one log, and `storage` and `directory` have what all logs of a server
+//! share: the threads and the catalog.
 
+pub(crate) mod directory;
 mod disk_monitor;
 mod group;
 pub(crate) mod open_log;
 mod pool;
+mod served_catalog;
 pub(crate) mod storage;
 
 use std::io;

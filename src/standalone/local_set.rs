@@ -4,9 +4,7 @@
 //! and no file descriptor.
 
 mod backend;
-mod directory;
 mod log_table;
-mod served_catalog;
 #[cfg(test)]
 mod tests;
 
@@ -15,9 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use self::backend::StandaloneBackend;
-use self::directory::Directory;
 use self::log_table::OpenLogTable;
-use super::local::open_log::{OpenLog, OpenLogOwner};
+use super::local::directory::Directory;
+use super::local::open_log::OpenLog;
 use super::local::storage::Storage;
 use crate::log::{Log, LogError, LogId, LogName, LogSet, SyncPolicy, max_segment_bytes};
 use crate::service::health::ScrubState;
@@ -72,9 +70,7 @@ impl LocalLogSet {
         let directory = Arc::new(Directory::new(logs, log_config, config, storage.waits.clone())?);
         report(&directory);
         save_missing_starts(&directory);
-        let owner = Arc::clone(&directory) as _;
-        let default =
-            OpenLog::of_default(log, Meter::new(metrics), owner, &directory.producer_budget);
+        let default = OpenLog::of_default(log, Meter::new(metrics), Arc::clone(&directory));
         let log_table =
             Arc::new(OpenLogTable::new(directory, Arc::new(default), storage.disk.subscribe()));
 
@@ -157,10 +153,10 @@ impl LocalLogSet {
 
     /// Says where to record the damage that reads find, and the segments that logs have lost.
     pub(crate) fn set_scrub(&self, scrub: Arc<ScrubState>) {
-        let OpenLogTable { directory, default, .. } = &*self.backend.log_table;
-        disown_foreign_stores(&*self.backend.log_table, &scrub);
-        let _ = directory.scrub.set(scrub);
-        for open_log in directory.open_logs().all().iter().chain([default]) {
+        let log_table = &*self.backend.log_table;
+        disown_foreign_stores(log_table, &scrub);
+        let _ = log_table.directory.scrub.set(scrub);
+        for open_log in log_table.all_open() {
             open_log.if_open(|log| open_log.note_lost_segments(log));
         }
     }

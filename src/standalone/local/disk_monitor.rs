@@ -25,8 +25,7 @@ impl DiskMonitor {
 
     /// Measures the disk once, and acts on the result.
     pub(super) fn check(&mut self, open_log: &Arc<OpenLog>) {
-        let open_logs =
-            || [Arc::clone(open_log)].into_iter().chain(open_log.owner.open_logs().all());
+        let open_logs = || [Arc::clone(open_log)].into_iter().chain(open_log.open_logs.all());
         let release = || {
             for open_log in open_logs() {
                 open_log.if_open(Log::release_preallocation);

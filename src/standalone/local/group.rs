@@ -133,7 +133,7 @@ fn append(
 ) -> Vec<Result<Receipt, ServiceError>> {
     let rules = TopicRules {
         requires_keys: open_log.requires_keys.load(Ordering::Relaxed),
-        times: open_log.owner.time_rules(open_log),
+        times: open_log.time_rules(),
         stores_batches: true,
     };
     let Written { plans, results, failure } = open_log

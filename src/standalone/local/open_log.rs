@@ -6,7 +6,6 @@
 
 mod removal;
 
-use std::fmt::Debug;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,64 +13,18 @@ use std::time::Instant;
 
 use tokio::sync::watch;
 
+use super::directory::Directory;
 use crate::locks::{Mutex, MutexGuard};
 use crate::log::copies::restore::MAX_PAUSE;
 use crate::log::directory::open_logs::{LogFiles, OpenLogFiles, OpenLogs};
-use crate::log::producers::{LogProducers, ProducerBudget};
+use crate::log::producers::LogProducers;
 use crate::log::{
-    Catalog, CatalogError, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader,
-    Numbers, Offset, PackOptions, PackStatus, RemovalKind, SegmentInfo, SegmentSize, StableHold,
-    TimeRules,
+    CatalogError, Change, Durability, Log, LogConfig, LogError, LogId, LogName, LogReader, Numbers,
+    Offset, PackOptions, PackStatus, RemovalKind, SegmentInfo, SegmentSize, StableHold, TimeRules,
 };
 use crate::retention::enforcer::{RetainedLog, timestamps, timestamps_of_open};
 use crate::service::meter::Meter;
-use crate::service::{LogInfo, ServedBucket, ServedLog, ServiceError};
-
-/// The set that a log belongs to, as the log sees it. Its methods block, unless they say otherwise.
-pub(crate) trait OpenLogOwner: Debug + Send + Sync {
-    fn open(&self, open_log: &OpenLog) -> Result<Log, LogError>;
-
-    /// Opens the log for a look, which keeps no file open.
-    fn peek(&self, open_log: &OpenLog) -> Result<LogReader, LogError>;
-
-    /// The catalog with the cursors that other processes have set. Blocks.
-    fn latest_catalog(&self) -> Result<Arc<Catalog>, LogError>;
-
-    /// How much of a log holding cursors may keep.
-    fn hold_bytes(&self) -> u64;
-
-    /// The catalog in memory; `None` if it can't be read. Never blocks.
-    fn cached_catalog(&self) -> Option<Arc<Catalog>>;
-
-    /// The error of a request that needs the catalog while it can't be read. Never blocks.
-    fn damaged_catalog(&self) -> LogError;
-
-    /// Applies a change durably.
-    fn commit(&self, change: Change) -> Result<(), LogError>;
-
-    /// See [`CatalogReader::rewind_cursors`](crate::log::CatalogReader::rewind_cursors).
-    fn rewind_cursors(&self, open_log: &OpenLog, log: &Log) -> Result<(), LogError>;
-
-    /// The server's bucket, if it runs with one. Never blocks.
-    fn bucket(&self) -> Option<&Arc<ServedBucket>>;
-
-    /// Records the error of a read, if it shows damage. Never blocks.
-    fn note_damage(&self, error: &LogError);
-
-    /// Whether the catalog in memory is known to be the durable one. Never blocks.
-    fn is_catalog_durable(&self) -> bool;
-
-    /// Asks the catalog to drop aborts that the log's own file has. Never blocks.
-    fn forget_aborts(&self, open_log: &OpenLog, numbers: Vec<u64>);
-
-    fn open_logs(&self) -> &OpenLogs<OpenLog>;
-
-    /// The log's transactions in the catalog in memory, if that has the log. Never blocks.
-    fn numbers(&self, open_log: &OpenLog) -> Option<Numbers>;
-
-    /// The rules of the log's topic. Never blocks.
-    fn time_rules(&self, open_log: &OpenLog) -> TimeRules;
-}
+use crate::service::{LogInfo, ServedLog, ServiceError};
 
 /// One log that a server has in use. Its files may be closed while it is idle.
 #[derive(Debug)]
@@ -84,7 +37,9 @@ pub(crate) struct OpenLog {
     /// Whether the log has to be opened once before its offsets may be shown.
     pub(crate) needs_recovery: AtomicBool,
     pub(crate) gate: Gate,
-    pub(super) owner: Arc<dyn OpenLogOwner>,
+    /// The named logs of the server that are open.
+    pub(crate) open_logs: Arc<OpenLogs<OpenLog>>,
+    directory: Arc<Directory>,
     files: LogFiles,
     pub(super) producers: LogProducers,
     state: watch::Sender<LogState>,
@@ -141,8 +96,8 @@ impl OpenLog {
         segments: Vec<SegmentInfo>,
         config: &LogConfig,
         meter: Meter,
-        owner: Arc<dyn OpenLogOwner>,
-        producer_budget: &Arc<ProducerBudget>,
+        directory: Arc<Directory>,
+        open_logs: Arc<OpenLogs<OpenLog>>,
     ) -> OpenLog {
         let end = segments.last().map_or(Offset(0), |segment| segment.next_offset);
         let state = LogState {
@@ -165,9 +120,10 @@ impl OpenLog {
             requires_keys: AtomicBool::new(false),
             needs_recovery: AtomicBool::new(false),
             gate: Gate::default(),
-            owner,
+            open_logs,
             files: LogFiles::new(id, OpenLogFiles::Closed(segments)),
-            producers: LogProducers::new(producer_budget),
+            producers: LogProducers::new(&directory.producer_budget),
+            directory,
             state: watch::Sender::new(state),
             publishing: Mutex::default(),
             removing: Mutex::default(),
@@ -178,20 +134,10 @@ impl OpenLog {
     }
 
     /// The `OpenLog` of a default log, which stays open.
-    pub(crate) fn of_default(
-        log: Arc<Log>,
-        meter: Meter,
-        owner: Arc<dyn OpenLogOwner>,
-        producer_budget: &Arc<ProducerBudget>,
-    ) -> OpenLog {
-        let open_log = OpenLog::new(
-            Default::default(),
-            Vec::new(),
-            log.config(),
-            meter,
-            owner,
-            producer_budget,
-        );
+    pub(crate) fn of_default(log: Arc<Log>, meter: Meter, directory: Arc<Directory>) -> OpenLog {
+        let open_logs = Arc::new(OpenLogs::new(directory.config.max_open_logs));
+        let open_log =
+            OpenLog::new(Default::default(), Vec::new(), log.config(), meter, directory, open_logs);
         log.know_stores(&Default::default());
         *open_log.files.lock.write() = OpenLogFiles::Open(open_log.install(log));
         open_log
@@ -217,7 +163,6 @@ impl OpenLog {
         self: &Arc<Self>,
         work: impl FnOnce(&Log) -> Result<T, LogError>,
     ) -> Result<T, LogError> {
-        let owner = &self.owner;
         let check_end = || self.state.borrow().end.clone().map_or(Ok(()), Err);
         // A deleted log must not make another one close. The default log stays readable after its end.
         if !self.name.is_default() {
@@ -225,10 +170,35 @@ impl OpenLog {
         }
         let open = |_: &OpenLogFiles| {
             check_end()?;
-            Ok(self.install(Arc::new(owner.open(self)?)))
+            Ok(self.install(Arc::new(self.open_files()?)))
         };
-        let done = owner.open_logs().with_log(self, open, OpenLog::close_idle, work);
-        done.inspect_err(|error| owner.note_damage(error))
+        let done = self.open_logs.with_log(self, open, OpenLog::close_idle, work);
+        done.inspect_err(|error| self.directory.note_damage(error))
+    }
+
+    fn open_files(&self) -> Result<Log, LogError> {
+        let directory = &self.directory;
+        let catalog = directory.catalog()?;
+        let entry = catalog.find_stored(&self.name, Some(self.id))?;
+        match directory.logs.open_entry(entry, directory.config_of(&entry.settings, &self.meter)) {
+            // A damaged log fails to open only if it has no store at all.
+            Err(LogError::Damaged { dir, .. }) => {
+                Err(CatalogError::LogMissing { name: entry.name.to_string(), dir }.into())
+            }
+            opened => opened,
+        }
+    }
+
+    /// Opens the log for a look, which keeps no file open. Blocks.
+    fn peek(&self) -> Result<LogReader, LogError> {
+        let catalog = self.directory.catalog()?;
+        self.directory.logs.catalog().read(catalog.find_stored(&self.name, Some(self.id))?)
+    }
+
+    /// The rules of the log's topic. Never blocks.
+    pub(super) fn time_rules(&self) -> TimeRules {
+        let catalog = self.label().and_then(|_| self.directory.cached());
+        catalog.map(|catalog| catalog.time_rules(&self.name)).unwrap_or_default()
     }
 
     /// Works with the log if it is open. That doesn't count as a use.
@@ -262,14 +232,14 @@ impl OpenLog {
     /// Records the segments that the open log has lost. Nobody may ever try to read them.
     pub(crate) fn note_lost_segments(&self, log: &Log) {
         for damage in log.inventory().losses() {
-            self.owner.note_damage(&LogError::Corrupt(damage.clone()));
+            self.directory.note_damage(&LogError::Corrupt(damage.clone()));
         }
     }
 
     /// Sets the cursors back that lie beyond the log's end, unless an earlier append has done so. Blocks.
     pub(super) fn check_cursors(&self, log: &Log) -> Result<(), LogError> {
         if !self.has_checked_cursors.load(Ordering::Relaxed) {
-            self.owner.rewind_cursors(self, log)?;
+            self.directory.logs.catalog().rewind_cursors(&self.name, self.id, log)?;
             self.has_checked_cursors.store(true, Ordering::Relaxed);
         }
         Ok(())
@@ -301,7 +271,7 @@ impl OpenLog {
             let code = refusal.code.name();
             tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
             if let Some(lost @ LogError::StoreLost { .. }) = refusal.cause() {
-                self.owner.note_damage(lost);
+                self.directory.note_damage(lost);
             }
         }
         self.state.send_modify(|now| {
@@ -332,7 +302,7 @@ impl OpenLog {
     /// Saves the bounds of a closed log that has none. An open log saves them when it is closed.
     pub(crate) fn save_missing_bounds(&self) -> Result<(), LogError> {
         match &*self.files.lock.read() {
-            OpenLogFiles::Closed(_) => self.owner.peek(self)?.save_missing_bounds(),
+            OpenLogFiles::Closed(_) => self.peek()?.save_missing_bounds(),
             OpenLogFiles::Open(_) => Ok(()),
         }
     }
@@ -366,7 +336,7 @@ impl OpenLog {
         self.save_outcomes_before_close(log);
         let lost_start = log.lost_start();
         let closed = self.files.close(files);
-        self.owner.open_logs().remove(self.id);
+        self.open_logs.remove(self.id);
         self.state.send_modify(|now| {
             now.files = files.clone();
             now.lost_start = lost_start;
@@ -471,14 +441,14 @@ impl ServedLog for Arc<OpenLog> {
     fn pack_status(&self) -> Result<PackStatus, LogError> {
         match self.if_open(Log::pack_status) {
             Some(status) => Ok(status),
-            None => Ok(self.owner.peek(self)?.pack_status()),
+            None => Ok(self.peek()?.pack_status()),
         }
     }
 
     fn segment_sizes(&self) -> Result<Vec<SegmentSize>, LogError> {
         match self.if_open(Log::segment_sizes) {
             Some(sizes) => Ok(sizes),
-            None => Ok(self.owner.peek(self)?.segment_sizes()),
+            None => Ok(self.peek()?.segment_sizes()),
         }
     }
 
@@ -513,7 +483,7 @@ impl RetainedLog for Arc<OpenLog> {
     fn timestamps(&self, offsets: &[Offset]) -> Result<Vec<Option<u64>>, LogError> {
         let of_open = |log: &Log| timestamps_of_open(log, offsets);
         self.if_open(of_open).unwrap_or_else(|| {
-            let log = self.owner.peek(self)?;
+            let log = self.peek()?;
             match timestamps(offsets, |offset| log.read_raw(offset)) {
                 Err(LogError::Compacted { .. }) => self.with_log(of_open),
                 times => times,
@@ -624,7 +594,8 @@ impl LogState {
 impl OpenLog {
     /// The log's part of the catalog in memory. `None` if the catalog can't be read, or doesn't have the log.
     fn numbers(&self) -> Option<Numbers> {
-        self.owner.numbers(self)
+        let catalog = self.directory.cached()?;
+        Some(catalog.find_stored(&self.name, Some(self.id)).ok()?.numbers.clone())
     }
 
     /// Lets the log follow the catalog in memory, and wakes its readers. Neither opens the log nor waits for the disk.
@@ -694,12 +665,14 @@ impl OpenLog {
     /// Saves the file, and only then lets the catalog forget the aborts that are in it.
     fn save(&self, log: &Log) -> Result<(), LogError> {
         // A file with an outcome that a power cut can still take from the catalog would make the log count as damaged.
-        if !self.owner.is_catalog_durable() {
+        if !self.directory.served.is_durable() {
             return Ok(());
         }
         let saved = log.save_outcomes(self.aborts_kept_from())?;
         if !saved.is_empty() {
-            self.owner.forget_aborts(self, saved);
+            // If this change fails, the next save repeats it.
+            let forget = Change::ForgetAborts(self.name.clone(), self.id, saved);
+            drop(self.directory.served.submit(vec![forget]));
         }
         Ok(())
     }

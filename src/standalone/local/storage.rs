@@ -81,8 +81,5 @@ impl Storage {
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
 ) -> Result<T, ServiceError> {
-    match task::spawn_blocking(work).await {
-        Ok(done) => done.map_err(ServiceError::from),
-        Err(error) => Err(ServiceError::internal(error)),
-    }
+    Ok(task::spawn_blocking(work).await.map_err(ServiceError::internal)??)
 }

@@ -11,14 +11,14 @@ use std::time::Instant;
 
 use tokio::sync::watch;
 
-use super::directory::Directory;
 use crate::locks::Mutex;
 use crate::log::{
     Catalog, CatalogError, Change, FileFault, Log, LogEntry, LogError, LogId, LogName, LogReader,
     LogSettings, Offset, Release, TopicAction, TopicChange, overlap_syncs,
 };
 use crate::service::{Backlogs, DiskLevel, LogTable, ServedBucket, ServedLog, ServiceError};
-use crate::standalone::local::open_log::{OpenLog, OpenLogOwner};
+use crate::standalone::local::directory::Directory;
+use crate::standalone::local::open_log::OpenLog;
 
 /// The `OpenLog`s of the default log, and of the named logs that have been used.
 #[derive(Debug)]
@@ -63,6 +63,11 @@ impl OpenLogTable {
         self.named.lock().as_ref()?.get(&id).cloned()
     }
 
+    /// The named logs that are open, and then the default log.
+    pub(super) fn all_open(&self) -> impl Iterator<Item = Arc<OpenLog>> {
+        self.default.open_logs.all().into_iter().chain([Arc::clone(&self.default)])
+    }
+
     /// The `OpenLog` of a log. The first call looks at its files, but opens it only if it needs recovery. All callers
     /// wait for that recovery, because the `OpenLog` may show offsets that aren't durable until then.
     pub(super) fn get(&self, entry: &LogEntry) -> Result<Arc<OpenLog>, LogError> {
@@ -103,14 +108,13 @@ impl OpenLogTable {
             named.as_mut().ok_or(LogError::Closed)?.entry(entry.id).or_insert_with(|| {
                 let meter = self.default.meter.for_named_log();
                 let config = directory.config_of(&entry.settings, &meter);
-                let owner = Arc::clone(directory) as _;
                 let open_log = OpenLog::new(
                     (entry.name.clone(), entry.id),
                     log.segments(),
                     &config,
                     meter,
-                    owner,
-                    &directory.producer_budget,
+                    Arc::clone(directory),
+                    Arc::clone(&self.default.open_logs),
                 );
 
                 open_log.requires_keys.store(entry.settings.compact, Ordering::Relaxed);
@@ -235,14 +239,14 @@ impl OpenLogTable {
 
     /// Syncs the named logs that are open. After a failure, a log rejects appends.
     pub(super) fn sync_all(&self) {
-        for open_log in self.directory.open_logs().all() {
+        for open_log in self.default.open_logs.all() {
             open_log.if_open(|log| log.sync().inspect_err(|_| open_log.publish(log)));
         }
     }
 
     /// Makes the open logs reject appends whose active store was deleted or replaced.
     pub(super) fn check_stores(&self) {
-        for open_log in self.directory.open_logs().all().iter().chain([&self.default]) {
+        for open_log in self.all_open() {
             open_log.if_open(|log| open_log.check_store(log));
         }
     }
@@ -253,7 +257,7 @@ impl OpenLogTable {
         let now = Instant::now();
         if budget.is_exceeded() {
             budget.unload_idle(now, self.directory.config.dedup_bytes);
-            for open_log in self.directory.open_logs().all().iter().chain([&self.default]) {
+            for open_log in self.all_open() {
                 open_log.if_open(|log| open_log.save_idle_producers(log, now));
             }
         }
@@ -308,7 +312,7 @@ impl LogTable for OpenLogTable {
         _on_read: &mut dyn FnMut(u64) -> ControlFlow<()>,
     ) -> Result<Vec<FileFault>, LogError> {
         let mut faults = Vec::from_iter(self.directory.scrub_catalog()?);
-        for open_log in self.directory.open_logs().all().iter().chain([&self.default]) {
+        for open_log in self.all_open() {
             faults.extend(open_log.if_open(Log::scrub_outcomes).transpose()?.flatten());
         }
         Ok(faults)
@@ -328,7 +332,7 @@ impl LogTable for OpenLogTable {
     }
 
     fn n_open(&self) -> usize {
-        self.directory.open_logs().len()
+        self.default.open_logs.len()
     }
 
     fn producer_table_bytes(&self) -> u64 {

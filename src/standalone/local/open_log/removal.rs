@@ -32,18 +32,19 @@ impl OpenLog {
 
         let start = self.info().lowest;
         if let Some(change) = plan.final_change(start) {
-            self.owner.commit(change)?;
+            self.directory.commit(change)?;
         }
         Ok(start)
     }
 
     /// The log's latest entry, and its segments as a hold counts them. The caller holds `removing`.
     fn entry_and_segments(self: &Arc<Self>) -> Result<(LogEntry, Vec<SegmentInfo>), LogError> {
-        let entry = self.owner.latest_catalog()?.find(&self.name, Some(self.id))?.clone();
+        let entry = self.directory.refresh()?.find(&self.name, Some(self.id))?.clone();
         let mut segments = OpenLog::segments(self);
         if entry.hold().is_some() {
-            segments =
-                counted_for_hold(segments, self.owner.hold_bytes(), || self.segment_sizes())?;
+            segments = counted_for_hold(segments, self.directory.config.hold_bytes, || {
+                self.segment_sizes()
+            })?;
         }
         Ok((entry, segments))
     }
@@ -61,7 +62,7 @@ impl OpenLog {
             first_local: self.first_local(),
             stable_offset: self.info().next.min(listed_end),
             append_offset: self.append_offset(),
-            hold_bytes: self.owner.hold_bytes(),
+            hold_bytes: self.directory.config.hold_bytes,
         }
     }
 
@@ -86,7 +87,7 @@ impl OpenLog {
         offset: Offset,
     ) -> Result<Offset, LogError> {
         let note_truncation = || {
-            if let Some(served) = self.owner.bucket() {
+            if let Some(served) = self.directory.bucket.get() {
                 served.note_truncation();
             }
         };
@@ -116,11 +117,11 @@ impl OpenLog {
 
     /// The log's entry in the catalog in memory.
     fn entry(&self) -> Option<LogEntry> {
-        self.owner.cached_catalog()?.find(&self.name, Some(self.id)).ok().cloned()
+        self.directory.cached()?.find(&self.name, Some(self.id)).ok().cloned()
     }
 
     fn store_eviction(&self, plan: &RemovalPlan<'_>) -> Result<(), LogError> {
-        plan.eviction_change().map_or(Ok(()), |change| self.owner.commit(change))
+        plan.eviction_change().map_or(Ok(()), |change| self.directory.commit(change))
     }
 
     /// The first offset on the disk or in the bucket, if the log's files begin at `first_local`. Never blocks.
@@ -128,31 +129,34 @@ impl OpenLog {
         if first_local == Offset(0) {
             return first_local;
         }
-        match self.owner.cached_catalog() {
+        match self.directory.cached() {
             Some(catalog) => catalog.eviction(&self.name).first_retained(first_local),
             // A read from the start has to report the damaged catalog, and not skip the evicted records.
-            None if self.owner.bucket().is_some() => Offset(0),
+            None if self.directory.bucket.get().is_some() => Offset(0),
             None => first_local,
         }
     }
 
     /// See [`Catalog::aborts_kept_from`](crate::log::Catalog::aborts_kept_from). Without a catalog, all are kept.
     pub(crate) fn aborts_kept_from(&self) -> Option<Offset> {
-        self.owner
-            .cached_catalog()
+        self.directory
+            .cached()
             .map_or(Some(Offset(0)), |catalog| catalog.aborts_kept_from(&self.name))
     }
 
     /// The log's evicted records. With a bucket and a damaged catalog, nobody knows whether there are any.
     pub(crate) fn evicted(&self) -> Result<Option<Evicted>, LogError> {
-        let owner = &self.owner;
+        let directory = &self.directory;
         let first_local = OpenLog::first_local(self);
-        match owner.cached_catalog() {
-            Some(catalog) => {
-                Ok(Evicted::of((&self.name, self.id), first_local, &catalog, owner.bucket()))
-            }
-            None if owner.bucket().is_some() && first_local > Offset(0) => {
-                Err(owner.damaged_catalog())
+        match directory.cached() {
+            Some(catalog) => Ok(Evicted::of(
+                (&self.name, self.id),
+                first_local,
+                &catalog,
+                directory.bucket.get(),
+            )),
+            None if directory.bucket.get().is_some() && first_local > Offset(0) => {
+                Err(directory.damaged_catalog())
             }
             None => Ok(None),
         }
@@ -188,16 +192,16 @@ impl OpenLog {
 
     /// Raises the log start offset durably. Repeating the call completes one that has failed.
     fn store_start(self: &Arc<Self>, start: Offset) -> Result<(), LogError> {
-        let owner = &self.owner;
+        let directory = &self.directory;
         self.changing(|log| {
             // After a failed write, the start that readers see may not be durable.
-            let is_unsure = log.deleted_to() > Offset(0) && !owner.is_catalog_durable();
+            let is_unsure = log.deleted_to() > Offset(0) && !directory.served.is_durable();
             if start > self.info().lowest || is_unsure {
                 // No power cut may leave the log shorter than its start.
                 if log.durable_offset() < start {
                     log.sync()?;
                 }
-                owner.commit(Change::DeleteRecords(self.name.clone(), self.id, start))?;
+                directory.commit(Change::DeleteRecords(self.name.clone(), self.id, start))?;
                 self.hide_before(start);
             }
             if log.has_unsaved_deletion() { self.save(log) } else { Ok(()) }

@@ -9,13 +9,12 @@ use std::{io, iter, thread};
 
 use tokio::sync::oneshot;
 
-use crate::log::{Ballast, Catalog, CatalogFile, Change, Changed, LogError, TransactionChange};
+use crate::log::{Ballast, CatalogFile, Change, Changed, LogError, TransactionChange};
 use crate::service::health::DiskWaits;
 
 /// The catalog of a directory, for its server.
 #[derive(Debug)]
-pub(super) struct ServedCatalog {
-    file: Arc<CatalogFile>,
+pub(crate) struct ServedCatalog {
     requests: mpsc::Sender<CatalogRequest>,
     /// Cleared by a failed write, and set by the next one that succeeds.
     is_durable: Arc<AtomicBool>,
@@ -31,55 +30,44 @@ enum CatalogRequest {
 
 impl ServedCatalog {
     /// Reads the catalog, and starts the thread. A damaged catalog is no error here.
-    pub(super) fn start(file: Arc<CatalogFile>, waits: DiskWaits) -> io::Result<ServedCatalog> {
+    pub(crate) fn start(file: Arc<CatalogFile>, waits: DiskWaits) -> io::Result<ServedCatalog> {
         file.is_served.store(true, Ordering::Relaxed);
         // A killed server may have left a change that isn't durable. Its retry would seem to change nothing.
         let is_durable = Arc::new(AtomicBool::new(fold(&file)));
         let noted = Arc::clone(&is_durable);
         let (requests, waiting) = mpsc::channel();
-        let written = Arc::clone(&file);
         let thread = thread::Builder::new().name("proglog-catalog".to_owned());
-        thread.spawn(move || write_until_closed(&written, &noted, &waits, waiting))?;
-        Ok(ServedCatalog { file, requests, is_durable })
-    }
-
-    /// The catalog in memory; `None` if reading it has failed. Never blocks.
-    pub(super) fn cached(&self) -> Option<Arc<Catalog>> {
-        self.file.cached()
+        thread.spawn(move || write_until_closed(&file, &noted, &waits, waiting))?;
+        Ok(ServedCatalog { requests, is_durable })
     }
 
     /// Whether the catalog in memory is known to be the durable one.
-    pub(super) fn is_durable(&self) -> bool {
+    pub(crate) fn is_durable(&self) -> bool {
         self.is_durable.load(Ordering::Acquire)
     }
 
-    /// The catalog with the cursors that other processes have set. The file is read only if they have changed it.
-    pub(super) fn latest(&self) -> Result<Arc<Catalog>, LogError> {
-        self.file.load()
-    }
-
     /// Applies a change durably. All changes that wait together share one write.
-    pub(super) async fn commit(&self, change: Change) -> Changed {
+    pub(crate) async fn commit(&self, change: Change) -> Changed {
         let results = self.submit(vec![change]).await;
         results.unwrap_or_default().pop().unwrap_or(Err(LogError::Closed))
     }
 
     /// Applies independent changes in order, with one write. Returns a result for each. Blocks.
-    pub(super) fn commit_all(&self, changes: Vec<Change>) -> Vec<Changed> {
+    pub(crate) fn commit_all(&self, changes: Vec<Change>) -> Vec<Changed> {
         let n_changes = changes.len();
         let results = self.submit(changes).blocking_recv();
         results.unwrap_or_else(|_| vec![Err(LogError::Closed); n_changes])
     }
 
     /// Queues changes, and never blocks. Once the catalog is closed, the channel closes without a result.
-    pub(super) fn submit(&self, changes: Vec<Change>) -> oneshot::Receiver<Vec<Changed>> {
+    pub(crate) fn submit(&self, changes: Vec<Change>) -> oneshot::Receiver<Vec<Changed>> {
         let (sender, results) = oneshot::channel();
         let _ = self.requests.send(CatalogRequest::Commit(changes, sender));
         results
     }
 
     /// Finishes the changes that wait, and leaves a file without a tail. Blocks.
-    pub(super) fn close(&self) {
+    pub(crate) fn close(&self) {
         let (sender, closed) = mpsc::channel();
         let _ = self.requests.send(CatalogRequest::Close(sender));
         let _ = closed.recv();
