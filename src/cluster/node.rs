@@ -128,7 +128,7 @@ impl Node {
     /// Whether this node is the leader, as far as it knows.
     #[must_use]
     pub fn is_leader(&self) -> bool {
-        self.cluster_backend.member.consensus.leader() == Some(self.cluster_backend.member.id())
+        self.cluster_backend.member.is_leader()
     }
 
     /// Replaces the way in which the disk is monitored, from the next measurement on. While it is nearly full, this

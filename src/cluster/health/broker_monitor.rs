@@ -30,8 +30,7 @@ pub(crate) async fn run(
         let now = current(&node, &member);
         published.send_if_modified(|before| std::mem::replace(before, now) != now);
         // A new leader begins to serve when it has applied its first entry, which changes nothing in Raft's status.
-        let is_about_to_lead =
-            now.leading_term.is_none() && member.consensus.leader() == Some(member.id());
+        let is_about_to_lead = now.leading_term.is_none() && member.is_leader();
         tokio::select! {
             biased;
             _ = timeout(CHECK_INTERVAL, changes.next()) => {}

@@ -43,7 +43,7 @@ async fn give_way(member: &Member) {
     loop {
         sleep(LEADER_INTERVAL).await;
         let better_peer = member.links.damage.better_peer.lock().take();
-        if member.consensus.leader() != Some(member.id()) || member.links.damage.first().is_none() {
+        if !member.is_leader() || member.links.damage.first().is_none() {
             continue;
         }
         // If all voters have some damage, one that can serve the records in question is still better.
@@ -67,8 +67,7 @@ async fn give_way(member: &Member) {
 /// The name of a voter that is wanted, and has no reason other than damage to give the leadership back.
 fn successor(member: &Member, is_wanted: impl Fn(u64, &NodeInfo) -> bool) -> Option<String> {
     let can_lead = |&id: &u64| {
-        let gossip = member.links.peer_table.get(id).and_then(|peer| peer.gossip);
-        gossip.is_some_and(|(info, _)| is_wanted(id, &info))
+        member.links.peer_table.gossip(id).is_some_and(|info| is_wanted(id, &info))
             && is_available(member, id)
             && member.is_eligible(id)
     };

@@ -42,7 +42,7 @@ fn measure(member: &Member) -> Option<Duration> {
 
 /// On the leader, checks whether a quorum has free space for records.
 pub(crate) fn check_quorum_disks(member: &Member) {
-    let is_leader = member.consensus.leader() == Some(member.id());
+    let is_leader = member.is_leader();
     let members = member.consensus.status().members.into_iter();
     let voters = members.filter(|other| other.is_voter && is_leader);
     let rejections: Vec<_> = voters.map(|voter| member.disk_rejection(voter.id)).collect();

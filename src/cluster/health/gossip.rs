@@ -25,14 +25,11 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
     let mut last = BTreeMap::<u64, AbortHandle>::new();
     let mut saving = None;
     loop {
-        let others = member.consensus.status().members.into_iter();
-        for other in others.filter(|other| other.id != member.id()) {
+        for other in member.others() {
             if last.get(&other.id).is_none_or(AbortHandle::is_finished) {
                 let id = other.id;
-                last.insert(
-                    id,
-                    calls_in_flight.spawn(gossip_with(Arc::clone(&state), member.clone(), other)),
-                );
+                let call = gossip_with(Arc::clone(&state), member.clone(), other);
+                last.insert(id, calls_in_flight.spawn(call));
             }
         }
         sleep(GOSSIP_INTERVAL).await;
@@ -55,8 +52,7 @@ pub(crate) async fn run_gossip(state: Arc<NodeState>) {
 
 /// Tells the peers at once that this node stops, so that they neither make it the leader nor warn of its absence.
 pub(crate) async fn announce_stop(state: &NodeState, member: &Member) {
-    let others = member.consensus.status().members.into_iter().filter(|it| it.id != member.id());
-    let addresses = Vec::from_iter(others.map(|other| member.address_of(other.id)));
+    let addresses = Vec::from_iter(member.others().map(|other| member.address_of(other.id)));
     let calls = join_all(addresses.iter().map(|address| state.gossip_with(address)));
     // A peer that hangs must not hold up the stop for long.
     let _ = timeout(GOSSIP_INTERVAL, calls).await;

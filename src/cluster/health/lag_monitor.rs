@@ -62,11 +62,8 @@ pub(crate) async fn watch(member: Member) {
 fn measure(member: &Member, before: &Positions) -> (BTreeMap<u64, Lag>, Positions) {
     let matched = member.consensus.matched_ends();
     let replica = member.consensus.replica();
-    let members = member.consensus.status().members.into_iter();
-    let others = members.map(|other| other.id).filter(|id| *id != member.id());
-    let lag = |id| {
-        let gossip =
-            member.links.peer_table.get(id).and_then(|peer| peer.gossip).map(|(info, _)| info);
+    let lag = |id: u64| {
+        let gossip = member.links.peer_table.gossip(id);
         // Without a match index, as on a follower, its gossip is used.
         let end = matched.get(&id).copied().flatten().or_else(|| gossip.as_ref()?.next_index)?;
         let before = before.get(&id);
@@ -77,7 +74,7 @@ fn measure(member: &Member, before: &Positions) -> (BTreeMap<u64, Lag>, Position
         let lag = Lag { n_records: replica.n_appended().saturating_sub(n_appended), ..in_wal };
         Some(((id, lag), (id, position)))
     };
-    others.filter_map(lag).unzip()
+    member.others().map(|other| other.id).filter_map(lag).unzip()
 }
 
 /// Measures the lag in the WAL of a peer that has the entries before `end`. `None` if the WAL can't be read.

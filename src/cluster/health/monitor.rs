@@ -226,7 +226,7 @@ fn quorum_of_others(member: &Member) -> Option<Others> {
     status.leader.filter(|leader| *leader == member.id())?;
     let voters = Vec::from_iter(status.members.iter().filter(|it| it.is_voter).map(|it| it.id));
     let others = voters.iter().filter(|id| **id != member.id() && is_available(member, **id));
-    let gossip = others.filter_map(|id| Some(member.links.peer_table.get(*id)?.gossip?.0));
+    let gossip = others.filter_map(|id| member.links.peer_table.gossip(*id));
     let others = Others { gossip: gossip.collect(), quorum: voters.len() / 2 + 1 };
     (others.gossip.len() >= others.quorum).then_some(others)
 }

@@ -90,7 +90,7 @@ fn lag(
     let n_appended = |info: &NodeInfo| info.n_appended.unwrap_or(info.next_offset);
     let end = |id: u64| match id == me.id {
         true => Some(n_appended(me)),
-        false => Some(n_appended(&state.peer_table.get(id)?.gossip?.0)),
+        false => Some(n_appended(&state.peer_table.gossip(id)?)),
     };
     let gossiped = || Some(end(leader?)?.saturating_sub(end(id)?));
     let matched = measured.filter(|_| leader == Some(me.id)).map(|lag| lag.n_records);

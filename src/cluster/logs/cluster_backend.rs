@@ -295,7 +295,7 @@ impl ClusterBackend {
             let disk = if node.id == self.member.id() {
                 self.member.restore_disk()?
             } else if peers.has_recent_gossip(node.id) {
-                peers.get(node.id)?.gossip?.0.restore_disk?
+                peers.gossip(node.id)?.restore_disk?
             } else {
                 return None;
             };

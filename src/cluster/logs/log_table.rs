@@ -60,10 +60,8 @@ impl NodeLogs {
 
     /// The `--compress` of each other member. It is unknown until the member gossips.
     fn compress_flags_of_peers(&self) -> Vec<Option<bool>> {
-        let flag_of = |id| self.member.links.peer_table.get(id)?.gossip?.0.retention?.compress;
-        let members = self.member.consensus.status().members;
-        let others = members.iter().filter(|other| other.id != self.member.id());
-        others.map(|other| flag_of(other.id)).collect()
+        let flag_of = |id| self.member.links.peer_table.gossip(id)?.retention?.compress;
+        self.member.others().map(|other| flag_of(other.id)).collect()
     }
 
     /// Blocks until a request has its result. A simulation can't block, so there the response is lost.
@@ -79,10 +77,8 @@ impl NodeLogs {
     }
 
     pub(super) fn applied(&self, name: &LogName, id: LogId) -> Result<Arc<AppliedLog>, LogError> {
-        Ok(self
-            .replica()
-            .log(id)
-            .ok_or_else(|| CatalogError::NoSuchLog { name: name.to_string() })?)
+        let missing = || CatalogError::NoSuchLog { name: name.to_string() };
+        Ok(self.replica().log(id).ok_or_else(missing)?)
     }
 
     pub(super) fn meter(&self, id: LogId) -> Meter {

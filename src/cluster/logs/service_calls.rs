@@ -229,8 +229,8 @@ impl Backend for ClusterBackend {
         let peers = &self.state.peer_table;
         // A node that is down doesn't fill its disk any further.
         let gossiped = |id| {
-            let peer = peers.get(id).filter(|_| peers.has_recent_gossip(id))?;
-            u8::try_from(peer.gossip?.0.disk_used_percent?).ok()
+            let info = peers.gossip(id).filter(|_| peers.has_recent_gossip(id))?;
+            u8::try_from(info.disk_used_percent?).ok()
         };
         let voters =
             self.member.consensus.status().members.into_iter().filter(|member| member.is_voter);
@@ -277,7 +277,7 @@ impl Backend for ClusterBackend {
             if node.id == member.id() {
                 return state.health(node.id);
             }
-            state.peer_table.get(node.id)?.gossip?.0.health
+            state.peer_table.gossip(node.id)?.health
         };
         member.consensus.status().members.into_iter().filter_map(report).collect()
     }
@@ -286,7 +286,7 @@ impl Backend for ClusterBackend {
         let ClusterBackend { state, member, .. } = self;
         let status = member.consensus.status();
         let gossiped = |id| {
-            let (info, _) = state.peer_table.get(id)?.gossip?;
+            let info = state.peer_table.gossip(id)?;
             let [internal, external] = [info.kafka_address, info.external_kafka_address]
                 .map(|address| (!address.is_empty()).then_some(address));
             Some(KafkaAddresses { internal, external })

@@ -81,8 +81,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
 fn prepare_release(member: &Member) -> Result<Option<u64>, LogError> {
     let gossip = member.links.peer_table.recent_gossip(GOSSIP_MAX_AGE);
     let next_index_of = |id| gossip.iter().find(|info| info.id == id)?.next_index;
-    let peers = member.consensus.status().members.into_iter().filter(|it| it.id != member.id());
-    match peers.map(|peer| next_index_of(peer.id)).min() {
+    match member.others().map(|peer| next_index_of(peer.id)).min() {
         Some(None) => Ok(None),
         lowest => member.consensus.replica().prepare_release(lowest.flatten().unwrap_or(u64::MAX)),
     }
@@ -99,9 +98,7 @@ fn purge_limit(member: &Member) -> Result<Option<u64>, LogError> {
         return Ok(None);
     }
     // Such a follower can't reach the deletions that follow the records which it lacks. A snapshot skips those.
-    if member.consensus.leader() == Some(member.id())
-        && member.any_peer(|info| info.is_out_of_space)
-    {
+    if member.is_leader() && member.any_peer(|info| info.is_out_of_space) {
         return Ok(replica.durable().last.map(|last| last.index));
     }
     replica.purge_limit(now_us())

@@ -406,8 +406,7 @@ impl Decider {
             if id == self.consensus.id() {
                 return self.limits.has_stored_access;
             }
-            let gossip = self.consensus.peer_table.get(id).and_then(|peer| peer.gossip);
-            gossip.is_some_and(|(info, _)| info.has_stored_access)
+            self.consensus.peer_table.gossip(id).is_some_and(|info| info.has_stored_access)
         };
         let members = self.consensus.status().members.into_iter();
         let lacking = Vec::from_iter(members.filter(|it| !has_flag(it.id)).map(|it| it.name));

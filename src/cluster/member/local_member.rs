@@ -56,6 +56,16 @@ impl Member {
         self.links.from
     }
 
+    pub(crate) fn is_leader(&self) -> bool {
+        self.consensus.leader() == Some(self.id())
+    }
+
+    /// The voters and learners except this node.
+    pub(crate) fn others(&self) -> impl Iterator<Item = peers::Member> + use<> {
+        let own_id = self.id();
+        self.consensus.status().members.into_iter().filter(move |other| other.id != own_id)
+    }
+
     /// What a restore may write to this node's disk, as of its last measurement. The node's name is left empty.
     pub(crate) fn restore_disk(&self) -> Option<RestoreDisk> {
         Some(RestoreDisk {
@@ -225,8 +235,8 @@ impl Member {
         let RaftStatus { leader, term, .. } = self.consensus.status();
         match leader {
             Some(leader) if leader != self.id() => {
-                let gossip = self.links.peer_table.get(leader).and_then(|peer| peer.gossip);
-                gossip.is_some_and(|(info, _)| info.is_stalled && info.term == term)
+                let gossip = self.links.peer_table.gossip(leader);
+                gossip.is_some_and(|info| info.is_stalled && info.term == term)
             }
             _ => self.consensus.is_stalled(),
         }
@@ -243,7 +253,7 @@ impl Member {
         if id == self.id() {
             return self.disk.rejection();
         }
-        let (info, _) = self.links.peer_table.get(id)?.gossip?;
+        let info = self.links.peer_table.gossip(id)?;
         let percent = |percent| u8::try_from(percent).unwrap_or(100);
         (info.disk_percent > 0).then(|| {
             ServiceError::disk_nearly_full(

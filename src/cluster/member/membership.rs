@@ -33,7 +33,7 @@ pub(crate) async fn finish_changes(member: Member) {
         let before = std::mem::replace(&mut half_done, member.consensus.joint_config_index());
         if half_done.is_some()
             && half_done == before
-            && member.consensus.leader() == Some(member.id())
+            && member.is_leader()
             && let Err(reason) = member.consensus.begin_change().await
         {
             tracing::warn!("a membership change is still half done: {reason}");
@@ -49,7 +49,7 @@ impl Member {
         let end = self.consensus.committed_end();
         self.consensus.trigger_heartbeat().await;
         while !self.consensus.ready_members(begun, end).contains(&id) {
-            if self.consensus.leader() != Some(self.id()) {
+            if !self.is_leader() {
                 return Err(ChangeError::NotLeader);
             }
             if begun.elapsed() > WAIT {
@@ -85,7 +85,7 @@ impl Member {
         let end = self.consensus.committed_end();
         self.consensus.trigger_heartbeat().await;
         // Without voters, or on a deposed leader, the wait is skipped, and Raft reports the error.
-        while !voters.is_empty() && self.consensus.leader() == Some(self.id()) {
+        while !voters.is_empty() && self.is_leader() {
             let ready = self.consensus.ready_members(begun, end);
             let is_missing = |voter: &&peers::Member| !ready.contains(&voter.id);
             let missing: Vec<&peers::Member> = voters.iter().filter(is_missing).collect();
@@ -120,12 +120,10 @@ impl Member {
         }
 
         // A leader that has lost its quorum meanwhile would append a change that may never finish.
-        match self.consensus.leader() {
-            Some(leader) if leader == self.id() => {
-                self.consensus.change_voters(lock, added, removed).await
-            }
-            _ => Err(ChangeError::NotLeader),
+        if !self.is_leader() {
+            return Err(ChangeError::NotLeader);
         }
+        self.consensus.change_voters(lock, added, removed).await
     }
 }
 
@@ -164,7 +162,7 @@ impl Member {
     async fn transfer(&self, cause: LeaderCause, fallback: impl FnOnce() -> Option<u64>) {
         // Two successors would split the vote.
         let _transferring = self.consensus.transferring.lock().await;
-        if self.consensus.leader() != Some(self.id()) {
+        if !self.is_leader() {
             return;
         }
         // A voter may only be slow to respond. If calls to it fail, or it stops, waiting for its election is in vain.
@@ -212,16 +210,15 @@ impl Member {
     }
 
     fn eligible_voters(&self) -> BTreeSet<u64> {
-        let voters = self.consensus.status().members.into_iter().filter(|other| other.is_voter);
-        let others = voters.map(|voter| voter.id).filter(|id| *id != self.id());
-        others.filter(|id| self.is_eligible(*id)).collect()
+        let voters = self.others().filter(|other| other.is_voter);
+        voters.map(|voter| voter.id).filter(|id| self.is_eligible(*id)).collect()
     }
 
     /// Whether a node may lead: it is available, isn't stopping, has free space, and has no clock skew.
     pub(crate) fn is_eligible(&self, id: u64) -> bool {
-        let gossip = self.links.peer_table.get(id).and_then(|peer| peer.gossip);
+        let gossip = self.links.peer_table.gossip(id);
         let is_available =
-            gossip.is_none_or(|(info, _)| info.unavailable_reason.is_empty() && !info.is_stopping);
+            gossip.is_none_or(|info| info.unavailable_reason.is_empty() && !info.is_stopping);
         is_available && self.disk_rejection(id).is_none() && !self.has_wrong_clock(id)
     }
 

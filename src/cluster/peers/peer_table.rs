@@ -389,6 +389,11 @@ impl PeerTable {
         self.all.lock().get(&id).cloned()
     }
 
+    /// The last gossip of a node, however old it is.
+    pub(crate) fn gossip(&self, id: u64) -> Option<NodeInfo> {
+        Some(self.all.lock().get(&id)?.gossip.as_ref()?.0.clone())
+    }
+
     /// Loads the persisted fencing states and releases.
     pub(crate) fn load(&self, file: &Path) {
         let facts = read(file);

@@ -25,8 +25,7 @@ const RECORD_LOST: &[u8] = b"record lost";
 
 /// The ids of the other members.
 pub(crate) fn peers(member: &Member) -> Vec<u64> {
-    let members = member.consensus.status().members.into_iter();
-    members.map(|other| other.id).filter(|id| *id != member.id()).collect()
+    member.others().map(|other| other.id).collect()
 }
 
 /// A peer's copy of the record at `offset`, as a chunk, which is empty if the record is aborted. `None` if no peer can
