@@ -32,14 +32,14 @@ pub(crate) struct Ballast {
 
 impl Ballast {
     pub(in crate::log) fn of(root: &LogDir) -> Ballast {
-        let dir = LogDir { path: root.path.join(RAFT_DIR).join("ballast"), ..root.clone() };
+        let dir = root.join(RAFT_DIR).join("ballast");
         Ballast { folder: LogsFolder::of(root), dir, is_whole: Mutex::new(false) }
     }
 
     /// The ballast that makes room for a change of a standalone catalog.
     pub(crate) fn of_catalog(file: &CatalogFile) -> Ballast {
         let folder = file.folder.clone();
-        let dir = LogDir { path: folder.dir.path.join("ballast"), ..folder.dir.clone() };
+        let dir = folder.dir.join("ballast");
         Ballast { folder, dir, is_whole: Mutex::new(false) }
     }
 

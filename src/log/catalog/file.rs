@@ -25,7 +25,7 @@ use crate::locks::{Mutex, MutexGuard};
 use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
 use crate::log::system::dir::{LogDir, RAFT_DIR};
-use crate::log::system::fs::{Access, DirLock, LockKind, StorageFile};
+use crate::log::system::fs::{DirLock, LockKind, StorageFile};
 #[cfg(feature = "program")]
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 use crate::log::types::{CatalogError, LogError, LogId};
@@ -107,10 +107,8 @@ impl CatalogFile {
         dir: &LogDir,
         path: &Path,
     ) -> Result<Option<Arc<Catalog>>, LogError> {
-        match dir.open_file(path, Access::Read) {
-            Err(error) if error.is_not_found() => Ok(None),
-            opened => Ok(Some(Version::read(opened?, path)?.catalog)),
-        }
+        let Some(file) = dir.open_if_there(path)? else { return Ok(None) };
+        Ok(Some(Version::read(file, path)?.catalog))
     }
 
     /// Writes a catalog to another file, atomically and durably.
@@ -240,10 +238,7 @@ impl CatalogFile {
         if !self.folder.exists()? {
             return Ok(None);
         }
-        match self.folder.dir.open_file(&self.path(), Access::Read) {
-            Err(error) if error.is_not_found() => Ok(None),
-            opened => opened.map(Some),
-        }
+        self.folder.dir.open_if_there(&self.path())
     }
 
     /// Creates the file, unless there is one.

@@ -25,8 +25,7 @@ pub(in crate::log) struct LogsFolder {
 
 impl LogsFolder {
     pub(in crate::log) fn of(root: &LogDir) -> LogsFolder {
-        let dir = LogDir { path: root.path.join(LOGS_DIR), ..root.clone() };
-        LogsFolder { root: root.clone(), dir }
+        LogsFolder { root: root.clone(), dir: root.join(LOGS_DIR) }
     }
 
     pub(in crate::log) fn exists(&self) -> Result<bool, LogError> {
@@ -42,8 +41,7 @@ impl LogsFolder {
         if name.is_default() {
             return self.root.clone();
         }
-        let prefix = prefix_of(name);
-        LogDir { path: self.dir.path.join(format!("{prefix}@{id}")), ..self.dir.clone() }
+        self.dir.join(&format!("{}@{id}", prefix_of(name)))
     }
 
     /// Creates this folder or a directory in it, for the owner of the default log, and syncs its name.
@@ -67,8 +65,7 @@ impl LogsFolder {
         if !self.exists()? {
             self.create(&self.dir)?;
         }
-        let path = self.dir.path.join(name);
-        self.dir.replace_file(&path, |file| fs::write_full(&**file, bytes, 0)).map(drop)
+        self.dir.write_file(&self.dir.path.join(name), bytes)
     }
 
     /// Everything that has the name of a log's directory, with the id in that name.
@@ -87,7 +84,7 @@ impl LogsFolder {
     /// Whether any of these logs, which were created at offset 0, has ever got a record.
     pub(super) fn has_records(&self, ids: &BTreeSet<LogId>) -> Result<bool, LogError> {
         for (_, path) in self.list()?.into_iter().filter(|(id, _)| ids.contains(id)) {
-            match has_had_records(&LogDir { path, ..self.dir.clone() }) {
+            match has_had_records(&self.dir.at(path)) {
                 Ok(false) | Err(LogError::NoSuchLog { .. }) => {}
                 Err(error) if error.is_not_found() => {}
                 found => return found,
@@ -101,8 +98,7 @@ impl LogsFolder {
         &self,
         topic: &LogName,
     ) -> Result<Vec<(LogId, LogDir)>, LogError> {
-        let dirs =
-            self.list()?.into_iter().map(|(id, path)| (id, LogDir { path, ..self.dir.clone() }));
+        let dirs = self.list()?.into_iter().map(|(id, path)| (id, self.dir.at(path)));
         let is_own = |name: &str| name.split('~').next() == Some(prefix_of(topic));
         Ok(dirs.filter(|(_, dir)| dir.name().is_some_and(is_own)).collect())
     }
@@ -304,9 +300,7 @@ impl LogsFolder {
     }
 
     fn replace_deleted(&self, ids: &[LogId]) -> Result<(), LogError> {
-        let text = lines(ids);
-        let path = self.deleted_path();
-        self.dir.replace_file(&path, |file| fs::write_full(&**file, text.as_bytes(), 0)).map(drop)
+        self.dir.write_file(&self.deleted_path(), lines(ids).as_bytes())
     }
 
     /// The ids in the file, oldest first. Damaged lines are skipped.
@@ -315,10 +309,7 @@ impl LogsFolder {
             return Ok(Vec::new());
         }
         let path = self.deleted_path();
-        let file = match self.dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => return Ok(Vec::new()),
-            opened => opened?,
-        };
+        let Some(file) = self.dir.open_if_there(&path)? else { return Ok(Vec::new()) };
         let mut bytes = vec![0; MAX_IDS * LINE_BYTES];
         let n_read = fs::read_full(&*file, &mut bytes, 0);
         let n_read = n_read.map_err(|error| LogError::io("read", &path, error))?;

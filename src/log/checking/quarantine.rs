@@ -49,7 +49,7 @@ impl Quarantine {
         loop {
             let path = parent.join(number.to_string());
             if create_private(&path, log)? {
-                return Ok(Quarantine { dir: LogDir { path, ..log.clone() } });
+                return Ok(Quarantine { dir: log.at(path) });
             }
             number += 1;
         }
@@ -69,7 +69,7 @@ impl Quarantine {
     /// Moves a file or a folder into the quarantine under its own name. The caller syncs the folder that it leaves.
     pub(in crate::log) fn take(&self, from: &Path) -> Result<(), LogError> {
         let to = self.dir.path.join(from.file_name().unwrap_or_default());
-        self.dir.fs.rename(from, &to).map_err(|error| LogError::io("rename to", &to, error))?;
+        self.dir.rename(from, &to)?;
         self.dir.sync()
     }
 
@@ -81,7 +81,7 @@ impl Quarantine {
 /// Creates a directory for the log's owner, and syncs its name. Returns `false` if the name is taken.
 fn create_private(path: &Path, log: &LogDir) -> Result<bool, LogError> {
     match log.fs.create_dir_for(&log.path, path, true) {
-        Ok(()) => LogDir { path: path.into(), ..log.clone() }.sync_parent().map(|()| true),
+        Ok(()) => log.at(path).sync_parent().map(|()| true),
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(false),
         Err(error) => Err(LogError::io("create the directory", path, error)),
     }

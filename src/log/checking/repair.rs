@@ -80,8 +80,7 @@ fn lost_start(
 
 /// The directories that are marked as unfinished copies: those of the named logs, and then `dir` itself.
 fn incomplete_copies(dir: &LogDir) -> Result<Vec<LogDir>, LogError> {
-    let named = LogsFolder::of(dir).list()?.into_iter();
-    let named = named.map(|(_, path)| LogDir { path, ..dir.clone() });
+    let named = LogsFolder::of(dir).list()?.into_iter().map(|(_, path)| dir.at(path));
     let is_copy = |dir: &LogDir| dir.is_marked_incomplete() && !dir.is_half_promoted();
     Ok(named.chain([dir.clone()]).filter(is_copy).collect())
 }

@@ -8,7 +8,7 @@ use crate::log::types::LogError;
 pub(in crate::log) fn beside(dir: &LogDir, suffix: &str) -> LogDir {
     let mut path = dir.path.clone().into_os_string();
     path.push(format!(".{suffix}"));
-    LogDir { path: path.into(), ..dir.clone() }
+    dir.at(path)
 }
 
 /// Where the replacement of a log waits for this checkpoint.

@@ -9,7 +9,6 @@ use crate::log::opening::segment_state::SegmentReport;
 use crate::log::raft::RaftDir;
 use crate::log::segment::pack::Pack;
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs::Access;
 use crate::log::types::{LogError, LogId, Offset};
 
 /// One finding for each such segment. `node` has the directory of the log's node, and the log's id there.
@@ -56,10 +55,7 @@ fn trimmed_to((root, id): &(LogDir, LogId)) -> Option<Offset> {
 /// Reads the segment's head again. A writer may have compacted it after it was checked, and purged the markers then.
 fn is_still_behind(dir: &LogDir, base: Offset, purged_to: Offset) -> Result<bool, LogError> {
     let path = dir.store_path(base);
-    let store = match dir.open_file(&path, Access::Read) {
-        Err(error) if error.is_not_found() => return Ok(false),
-        opened => opened?,
-    };
+    let Some(store) = dir.open_if_there(&path)? else { return Ok(false) };
     let pack = Pack::open(&store, base).map_err(|error| LogError::io("read", &path, error))?;
     Ok(pack.is_none_or(|pack| pack.head.clean_to() < purged_to))
 }

@@ -10,9 +10,9 @@ use crate::log::opening::segment_state::{SegmentReport, SegmentState};
 use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::SegmentExtent;
 use crate::log::segment::own_store::{FirstFrame, OwnStore};
-use crate::log::system::dir::LogDir;
+use crate::log::system::dir::{LogDir, read_start};
 use crate::log::system::fs::direct::DirectFile;
-use crate::log::system::fs::{self, Access, OsFileSystem};
+use crate::log::system::fs::{Access, OsFileSystem};
 use crate::log::transactions::Outcomes;
 use crate::log::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position};
 
@@ -143,7 +143,7 @@ impl ScrubbedDir {
         let reason = error.to_string();
         let damage = FileDamage { segment: Some(Offset(base)), offsets, reason, foreign };
 
-        let dir = LogDir { path: path.parent()?.to_owned(), ..self.folder.root.clone() };
+        let dir = self.folder.root.at(path.parent()?);
         if dir.path == self.folder.root.path {
             return Some((LogId::default(), LogName::default().to_string(), damage));
         }
@@ -163,14 +163,10 @@ impl ScrubbedDir {
     /// The state that was last saved.
     pub(crate) fn load_state(&self) -> Result<Option<Vec<u8>>, LogError> {
         let path = self.state_path();
-        let file = match self.folder.dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() || !self.folder.exists()? => return Ok(None),
-            opened => opened?,
-        };
-        let failed = |error| LogError::io("read", &path, error);
-        let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_STATE_BYTES) as usize];
-        fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
-        Ok(Some(bytes))
+        match self.folder.dir.open_file(&path, Access::Read) {
+            Err(error) if error.is_not_found() || !self.folder.exists()? => Ok(None),
+            file => read_start(&*file?, &path, MAX_STATE_BYTES).map(Some),
+        }
     }
 
     /// Replaces the state, atomically and durably.

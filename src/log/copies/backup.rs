@@ -41,7 +41,7 @@ use crate::log::log::Log;
 use crate::log::raft::RaftDir;
 use crate::log::segment::bounds::{LogBounds, create_empty_segment};
 use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
-use crate::log::system::fs::{self, Access, FileSystem, OsFileSystem};
+use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::transactions::Outcomes;
@@ -192,14 +192,10 @@ impl BackupDir {
     pub(crate) fn ensure_id(&self) -> Result<(), LogError> {
         let dir = self.default.dir();
         let path = dir.path.join(BACKUP_ID_FILE);
-        match dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => {
-                let line = format!("{}\n", LogId::random());
-                dir.replace_file(&path, |file| fs::write_full(&**file, line.as_bytes(), 0))
-                    .map(drop)
-            }
-            opened => opened.map(drop),
+        if dir.open_if_there(&path)?.is_some() {
+            return Ok(());
         }
+        dir.write_file(&path, format!("{}\n", LogId::random()).as_bytes())
     }
 
     pub(crate) fn catalog(&self) -> Result<Arc<Catalog>, LogError> {

@@ -31,7 +31,7 @@ impl Walk {
         let Some(listing) = self.check(dir.list()) else { return };
         let mut has_foreign_files = false;
         for DirEntry { name, .. } in entries {
-            let inner = below(dir, &name);
+            let inner = dir.join(&name);
             // Unlike the listing, this follows a link to another volume.
             let is_folder = || dir.fs.is_dir(&inner.path).unwrap_or(false);
             match name.as_str() {
@@ -51,11 +51,11 @@ impl Walk {
     fn close_logs(&mut self, folder: &LogsFolder) {
         self.close(&folder.dir.path);
         for name in BESIDE_LOGS {
-            self.close_tree(&below(&folder.dir, name));
+            self.close_tree(&folder.dir.join(name));
         }
         for (_, path) in self.check(folder.list()).unwrap_or_default() {
             if folder.dir.fs.is_dir(&path).unwrap_or(false) {
-                self.close_log(&LogDir { path, ..folder.dir.clone() });
+                self.close_log(&folder.dir.at(path));
             }
         }
     }
@@ -67,7 +67,7 @@ impl Walk {
             return;
         }
         for entry in self.list(tree) {
-            let inner = below(tree, &entry.name);
+            let inner = tree.join(&entry.name);
             if !is_systems(&entry.name) && tree.fs.read_link(&inner.path).is_err() {
                 self.close_tree(&inner);
             }
@@ -96,8 +96,4 @@ impl Walk {
         }
         None
     }
-}
-
-fn below(dir: &LogDir, name: &str) -> LogDir {
-    LogDir { path: dir.path.join(name), ..dir.clone() }
 }

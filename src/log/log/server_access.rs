@@ -19,7 +19,6 @@ use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::scan::Scan;
 use crate::log::reading::segment_size::SegmentSize;
 use crate::log::reading::view::View;
-use crate::log::system::fs::Access;
 #[cfg(feature = "program")]
 use crate::log::system::rewriting::{FileFault, rewrite_if_damaged};
 #[cfg(feature = "program")]
@@ -359,8 +358,7 @@ impl Log {
     pub(in crate::log) fn sync_all_files(&self) -> Result<(), LogError> {
         let bases = self.segments().into_iter().map(|segment| segment.base_offset);
         for path in bases.flat_map(|base| [self.dir.store_path(base), self.dir.index_path(base)]) {
-            let synced = self.dir.open_file(&path, Access::Read)?.sync_all();
-            synced.map_err(|error| LogError::io("sync", &path, error))?;
+            self.dir.sync_file(&path)?;
         }
         self.dir.sync()
     }

@@ -59,7 +59,7 @@ use crate::log::opening::survey::{ends_at, examine_if_readable};
 use crate::log::raft::RaftDir;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::segment::Segment;
-use crate::log::segment::bounds::lost_start_damage;
+use crate::log::segment::bounds::{create_empty_segment, lost_start_damage};
 use crate::log::system::dir::{LogDir, QUARANTINE_DIR, SegmentFiles};
 use crate::log::system::fs::Access;
 use crate::log::system::overlap::overlap_syncs;
@@ -496,20 +496,17 @@ impl Replica {
             }
         }
 
-        for path in [dir.store_path(end), dir.index_path(end)] {
-            dir.replace_file(&path, |_| Ok(()))?;
-        }
-        Ok(())
+        create_empty_segment(dir, end)
     }
 
     /// Moves a store that isn't the node's own out of its log, durably. It may be the only copy of another log's
     /// records.
     fn set_aside(&self, dir: &LogDir, base: Offset) -> Result<(), LogError> {
-        let quarantine = LogDir { path: dir.path.join(QUARANTINE_DIR), ..dir.clone() };
+        let quarantine = dir.join(QUARANTINE_DIR);
         self.folder.create(&quarantine)?;
         let from = dir.store_path(base);
         let to = quarantine.store_path(base);
-        dir.fs.rename(&from, &to).map_err(|error| LogError::io("rename to", &to, error))?;
+        dir.rename(&from, &to)?;
         tracing::warn!(
             "{} wasn't written by this node for this log, so it is now {}; delete it if nobody needs it",
             from.display(),

@@ -41,7 +41,7 @@ impl CatalogReader {
         let folder = &self.file.folder;
         let mut by_name = BTreeMap::<LogName, Vec<LogEntry>>::new();
         for (id, path) in folder.list()? {
-            let dir = LogDir { path, ..folder.dir.clone() };
+            let dir = folder.dir.at(path);
             let Some(name) = dir.name().and_then(|name| LogName::new(name).ok()) else { continue };
             let mut log = LogEntry::new(name.clone(), id, LogSettings::default());
             // Reading the log reports a file that is damaged.

@@ -253,7 +253,7 @@ fn mend_pack(
     // The index must not be durable before the pack's name is.
     dir.sync()?;
     let index = [0; ENTRY_BYTES as usize];
-    dir.replace_file(&dir.index_path(base), |file| fs::write_full(&**file, &index, 0))?;
+    dir.write_file(&dir.index_path(base), &index)?;
     segment.index_len = ENTRY_BYTES;
     segment.files.has_index = true;
     Ok(())

@@ -107,7 +107,7 @@ impl NewPack {
     pub(in crate::log) fn move_to(&mut self, dir: &LogDir) -> Result<(), LogError> {
         for path in self.index_path.iter_mut().chain([&mut self.store_path]) {
             let to = dir.path.join(path.file_name().unwrap_or_default());
-            dir.fs.rename(path, &to).map_err(|error| LogError::io("rename to", &to, error))?;
+            dir.rename(path, &to)?;
             *path = to;
         }
         self.dir = dir.clone();
@@ -116,18 +116,14 @@ impl NewPack {
 
     /// Gives the store its final name, which is the commit point of a swap. The caller has to sync the directory.
     pub(in crate::log) fn rename_store(&self) -> Result<(), LogError> {
-        self.rename(&self.store_path, &self.dir.store_path(self.head().base))
+        self.dir.rename(&self.store_path, &self.dir.store_path(self.head().base))
     }
 
     /// Gives the index its final name. The old index is replaced rather than truncated, because readers may have mapped
     /// it into memory.
     pub(in crate::log) fn rename_index(&self) -> Result<(), LogError> {
         let to = self.dir.index_path(self.head().base);
-        self.index_path.as_ref().map_or(Ok(()), |from| self.rename(from, &to))
-    }
-
-    fn rename(&self, from: &Path, to: &Path) -> Result<(), LogError> {
-        self.dir.fs.rename(from, to).map_err(|error| LogError::io("rename to", to, error))
+        self.index_path.as_ref().map_or(Ok(()), |from| self.dir.rename(from, &to))
     }
 }
 

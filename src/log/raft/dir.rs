@@ -21,8 +21,7 @@ pub(in crate::log) struct RaftDir {
 
 impl RaftDir {
     pub(in crate::log) fn of(log: &LogDir) -> RaftDir {
-        let dir = LogDir { path: log.path.join(RAFT_DIR), ..log.clone() };
-        RaftDir { log: log.clone(), dir }
+        RaftDir { log: log.clone(), dir: log.join(RAFT_DIR) }
     }
 
     /// Whether the log belongs to a node of a cluster. `durable` exists only while `id` does, so it shows a node that

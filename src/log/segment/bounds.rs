@@ -102,10 +102,7 @@ impl LogBounds {
     /// `None` if there is no valid file. A bad sector in it must not keep an intact log from opening.
     pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<LogBounds>, LogError> {
         let path = dir.bounds_path();
-        let file = match dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => return Ok(None),
-            opened => opened?,
-        };
+        let Some(file) = dir.open_if_there(&path)? else { return Ok(None) };
         let mut bytes = [0; MAX_FILE_BYTES];
         let n_read = fs::read_full(&*file, &mut bytes, 0).unwrap_or_else(|error| {
             tracing::warn!(%error, "{} can't be read, and is ignored", path.display());

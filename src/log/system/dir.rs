@@ -11,7 +11,9 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::fs::{Access, DirLock, FileId, FileSystem, LockKind, StorageFile, copy, write_full};
+use super::fs::{
+    Access, DirLock, FileId, FileSystem, LockKind, StorageFile, copy, read_full, write_full,
+};
 use super::system_names::is_systems;
 use crate::log::types::{LogError, LogId, Offset};
 
@@ -139,16 +141,26 @@ impl LogDir {
         }
     }
 
+    /// Another directory on the same file system. It may not exist.
+    pub(in crate::log) fn at(&self, path: impl Into<PathBuf>) -> LogDir {
+        LogDir { fs: Arc::clone(&self.fs), path: path.into() }
+    }
+
+    /// A folder in this directory. It may not exist.
+    pub(in crate::log) fn join(&self, name: &str) -> LogDir {
+        self.at(self.path.join(name))
+    }
+
     /// The folder in which a node keeps its WAL.
     pub(in crate::log) fn wal(&self) -> LogDir {
-        LogDir { path: self.path.join(WAL_DIR), ..self.clone() }
+        self.join(WAL_DIR)
     }
 
     /// If this is `ROOT/logs/NAME@ID`: that root, and the id.
     pub(in crate::log) fn as_named(&self) -> Option<(LogDir, LogId)> {
         let id = LogId::parse(self.path.file_name()?.to_str()?.rsplit_once('@')?.1)?;
         let folder = self.path.parent().filter(|folder| folder.ends_with(LOGS_DIR))?;
-        Some((LogDir { path: parent_of(folder).to_owned(), ..self.clone() }, id))
+        Some((self.at(parent_of(folder)), id))
     }
 
     /// If this directory is called `NAME@ID`: the name, of which a very long one has only its beginning there.
@@ -223,6 +235,26 @@ impl LogDir {
         self.fs.open(path, access).map_err(|error| LogError::io(action, path, error))
     }
 
+    /// Opens a file for reading. `None` if there is none.
+    pub(in crate::log) fn open_if_there(
+        &self,
+        path: &Path,
+    ) -> Result<Option<Arc<dyn StorageFile>>, LogError> {
+        match self.open_file(path, Access::Read) {
+            Err(error) if error.is_not_found() => Ok(None),
+            opened => opened.map(Some),
+        }
+    }
+
+    /// Reads a file up to `max_bytes`. `None` if there is none.
+    pub(in crate::log) fn read_if_there(
+        &self,
+        path: &Path,
+        max_bytes: u64,
+    ) -> Result<Option<Vec<u8>>, LogError> {
+        self.open_if_there(path)?.map(|file| read_start(&*file, path, max_bytes)).transpose()
+    }
+
     /// Opens an existing file in order to change it. One with a hard link is replaced by a copy first, because its other
     /// name may belong to another log, whose writer has a lock of its own.
     pub(in crate::log) fn open_unshared(
@@ -258,6 +290,16 @@ impl LogDir {
         self.fs.sync_dir(&self.path).map_err(|error| LogError::io("sync", &self.path, error))
     }
 
+    pub(in crate::log) fn sync_file(&self, path: &Path) -> Result<(), LogError> {
+        let synced = self.open_file(path, Access::Read)?.sync_all();
+        synced.map_err(|error| LogError::io("sync", path, error))
+    }
+
+    /// Renames a file or a folder, without a sync.
+    pub(in crate::log) fn rename(&self, from: &Path, to: &Path) -> Result<(), LogError> {
+        self.fs.rename(from, to).map_err(|error| LogError::io("rename to", to, error))
+    }
+
     /// Removes the files of a segment: first the index, then the store, with a sync after each. A
     /// crash may then leave a store without an index, which can be rebuilt, but never an index
     /// without a store.
@@ -287,10 +329,14 @@ impl LogDir {
         let (new, file) = self.create_successor(path)?;
         write(&file).map_err(|error| LogError::io("write", &new, error))?;
         file.sync_all().map_err(|error| LogError::io("sync", &new, error))?;
-        let renamed = self.fs.rename(&new, path);
-        renamed.map_err(|error| LogError::io("rename to", path, error))?;
+        self.rename(&new, path)?;
         self.sync().map_err(LogError::into_unknown)?;
         Ok(file)
+    }
+
+    /// Like [`LogDir::replace_file`], for content that is in memory.
+    pub(in crate::log) fn write_file(&self, path: &Path, bytes: &[u8]) -> Result<(), LogError> {
+        self.replace_file(path, |file| write_full(&**file, bytes, 0)).map(drop)
     }
 
     /// Replaces a file without a sync: after a kill it's the old file or the new one, but a power cut may tear it.
@@ -311,7 +357,7 @@ impl LogDir {
             self.remove_if_there(new)?;
             return Err(LogError::io("write", new, error));
         }
-        self.fs.rename(new, path).map_err(|error| LogError::io("rename to", path, error))
+        self.rename(new, path)
     }
 
     /// Creates the empty file that will replace `path`.
@@ -443,6 +489,18 @@ impl LogDir {
         listing.strays.sort();
         Ok(listing)
     }
+}
+
+/// Reads the file that was opened at `path`, up to `max_bytes`.
+pub(in crate::log) fn read_start(
+    file: &dyn StorageFile,
+    path: &Path,
+    max_bytes: u64,
+) -> Result<Vec<u8>, LogError> {
+    let failed = |error| LogError::io("read", path, error);
+    let mut bytes = vec![0; file.len().map_err(failed)?.min(max_bytes) as usize];
+    read_full(file, &mut bytes, 0).map_err(failed)?;
+    Ok(bytes)
 }
 
 /// The name of the file that will replace `path`.

@@ -9,7 +9,6 @@ use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::format::protobuf::{Fields, put_varint};
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, Offset};
 
 const KIND: FileKind = FileKind::Outcomes;
@@ -42,15 +41,9 @@ impl Outcomes {
     /// Reads a log's file. Returns `None` if there is none.
     pub(in crate::log) fn load(dir: &LogDir) -> Result<Option<Outcomes>, LogError> {
         let path = path_in(dir);
-        let file = match dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => return Ok(None),
-            opened => opened?,
-        };
-        let failed = |error| LogError::io("read", &path, error);
         // A longer file is damaged, which one more byte is enough to show.
-        let n_bytes = file.len().map_err(failed)?.min(item::MAX_BYTES as u64 + 1);
-        let mut bytes = vec![0; n_bytes as usize];
-        fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
+        let max_bytes = item::MAX_BYTES as u64 + 1;
+        let Some(bytes) = dir.read_if_there(&path, max_bytes)? else { return Ok(None) };
         decode(&bytes).map(Some).map_err(|error| match error {
             DecodeError::Newer => LogError::NewerFormat { path },
             DecodeError::Damage(reason) => LogError::OutcomesDamaged { path, reason },
@@ -75,8 +68,7 @@ impl Outcomes {
 
     /// Replaces a log's file, atomically and durably.
     pub(in crate::log) fn save(&self, dir: &LogDir) -> Result<(), LogError> {
-        let bytes = self.encode()?;
-        dir.replace_file(&path_in(dir), |file| fs::write_full(&**file, &bytes, 0)).map(drop)
+        dir.write_file(&path_in(dir), &self.encode()?)
     }
 }
 

@@ -30,7 +30,7 @@ use crate::log::packing::merge::GapPolicy;
 use crate::log::packing::options::{DEFAULT_COMPACT_MEMORY_BYTES, early_seal_bytes};
 use crate::log::raft::RaftDir;
 use crate::log::reading::frames::{FrameForm, Frames, tag_before};
-use crate::log::segment::bounds::{LogBounds, lost_start_damage};
+use crate::log::segment::bounds::{LogBounds, create_empty_segment, lost_start_damage};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::transactions::{AbortedRange, Numbers, OUTCOMES_FILE, Outcomes, RecordOutcome};
 use crate::log::types::{GapList, LogError, LogName, Offset};
@@ -461,8 +461,7 @@ fn remove_segments_from(dir: &LogDir, base: Offset) -> Result<(), LogError> {
     for files in dir.list()?.segments.into_iter().rev().take_while(|files| files.base >= base) {
         dir.remove_segment(SegmentFiles { has_store: files.base > base, ..files })?;
     }
-    dir.replace_file(&dir.store_path(base), |_| Ok(()))?;
-    dir.replace_file(&dir.index_path(base), |_| Ok(())).map(drop)
+    create_empty_segment(dir, base)
 }
 
 /// Records that the source of a backup has deleted with DeleteRecords. The copy hides them as its source does, and only

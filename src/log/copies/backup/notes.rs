@@ -18,7 +18,9 @@ use crate::log::directory::catalog_reader::CatalogReader;
 use crate::log::directory::reader::LogReader;
 use crate::log::format::item;
 use crate::log::format::message::DecodeError;
-use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SET_ASIDE_FILE};
+use crate::log::system::dir::{
+    BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir, SET_ASIDE_FILE, read_start,
+};
 use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
@@ -132,15 +134,8 @@ fn read_notes(folder: &LogsFolder, name: &str) -> Result<String, LogError> {
     if !folder.exists()? {
         return Ok(String::new());
     }
-    let path = folder.dir.path.join(name);
-    let file = match folder.dir.open_file(&path, Access::Read) {
-        Err(error) if error.is_not_found() => return Ok(String::new()),
-        opened => opened?,
-    };
-    let failed = |error| LogError::io("read", &path, error);
-    let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_BYTES) as usize];
-    fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    let bytes = folder.dir.read_if_there(&folder.dir.path.join(name), MAX_BYTES)?;
+    Ok(String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned())
 }
 
 /// Replaces a text file in the folder `logs/`, atomically and durably.
@@ -392,8 +387,7 @@ impl BackupDir {
                 let from = folder.log_dir(&log.name, log.id).path;
                 let to = folder.log_dir(&log.name, old.id).path;
                 if folder.dir.fs.is_dir(&from).is_ok() && folder.dir.fs.is_dir(&to).is_err() {
-                    let renamed = folder.dir.fs.rename(&from, &to);
-                    renamed.map_err(|error| LogError::io("rename to", &to, error))?;
+                    folder.dir.rename(&from, &to)?;
                     folder.dir.sync()?;
                 }
             }
@@ -405,10 +399,7 @@ impl BackupDir {
     pub(crate) fn add_deleted_cursors(&self, lines: &str) -> Result<(), LogError> {
         let dir = &self.logs.catalog().file.folder.dir;
         let path = dir.path.join(DELETED_CURSORS_FILE);
-        let old = match dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => None,
-            opened => Some(opened?),
-        };
+        let old = dir.open_if_there(&path)?;
         dir.replace_file(&path, |new| {
             if let Some(old) = old {
                 fs::copy(&*old, &**new, 0..old.len()?)?;
@@ -566,13 +557,10 @@ impl BackupDir {
     pub(crate) fn kafka_source(&self) -> Result<Option<KafkaSource>, LogError> {
         let dir = self.default.dir();
         let path = dir.path.join(KAFKA_SOURCE_FILE);
-        let file = match dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => return Ok(None),
-            opened => opened?,
+        let Some(bytes) = dir.read_if_there(&path, item::MAX_BYTES as u64)? else {
+            return Ok(None);
         };
         let failed = |error| LogError::io("read", &path, error);
-        let mut bytes = vec![0; file.len().map_err(failed)?.min(item::MAX_BYTES as u64) as usize];
-        fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
         // A killed run may have renamed the file without syncing its name.
         dir.sync()?;
         match KafkaSource::decode(&bytes) {
@@ -587,9 +575,7 @@ impl BackupDir {
     /// Replaces the file durably.
     pub(crate) fn save_kafka_source(&self, source: &KafkaSource) -> Result<(), LogError> {
         let dir = self.default.dir();
-        let bytes = source.encode()?;
-        let path = dir.path.join(KAFKA_SOURCE_FILE);
-        dir.replace_file(&path, |file| fs::write_full(&**file, &bytes, 0)).map(drop)
+        dir.write_file(&dir.path.join(KAFKA_SOURCE_FILE), &source.encode()?)
     }
 }
 
@@ -611,8 +597,7 @@ impl CatalogReader {
         };
         let file = folder.root.open_file(&path, Access::Read)?;
         let failed = |error| LogError::io("read", &path, error);
-        let mut bytes = vec![0; file.len().map_err(failed)?.min(item::MAX_BYTES as u64) as usize];
-        fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
+        let bytes = read_start(&*file, &path, item::MAX_BYTES as u64)?;
 
         match PromotionPlan::decode(&bytes) {
             Ok(plan) => Ok(plan),

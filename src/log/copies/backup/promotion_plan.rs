@@ -12,7 +12,7 @@ use crate::log::directory::catalog_reader::CatalogReader;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{self, OsFileSystem};
+use crate::log::system::fs::OsFileSystem;
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// All logs of a copy, sorted by name.
@@ -69,8 +69,7 @@ impl PromotionPlan {
 
     /// Replaces a file of `dir` by the plan, atomically and durably.
     pub(in crate::log::copies) fn save(&self, dir: &LogDir, path: &Path) -> Result<(), LogError> {
-        let bytes = self.encode()?;
-        dir.replace_file(path, |file| fs::write_full(&**file, &bytes, 0)).map(drop)
+        dir.write_file(path, &self.encode()?)
     }
 }
 

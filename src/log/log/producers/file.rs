@@ -10,7 +10,6 @@ use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
 use crate::log::format::producer::ProducerStamp;
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, Offset};
 
 /// More than the fullest table takes.
@@ -76,15 +75,7 @@ impl SavedTable {
 
     /// The content of the file; `None` if there is none.
     pub(super) fn read_bytes(dir: &LogDir) -> Result<Option<Vec<u8>>, LogError> {
-        let path = dir.producers_path();
-        let file = match dir.open_file(&path, Access::Read) {
-            Err(error) if error.is_not_found() => return Ok(None),
-            opened => opened?,
-        };
-        let failed = |error| LogError::io("read", &path, error);
-        let mut bytes = vec![0; file.len().map_err(failed)?.min(MAX_BYTES) as usize];
-        fs::read_full(&*file, &mut bytes, 0).map_err(failed)?;
-        Ok(Some(bytes))
+        dir.read_if_there(&dir.producers_path(), MAX_BYTES)
     }
 
     /// `None` if there is no file. One that can't be decoded is removed.
@@ -101,7 +92,7 @@ impl SavedTable {
         let path = dir.producers_path();
         let bytes = self.encode()?;
         if must_sync && !self.batches.is_empty() {
-            dir.replace_file(&path, |file| fs::write_full(&**file, &bytes, 0)).map(drop)
+            dir.write_file(&path, &bytes)
         } else {
             dir.replace_unsynced(&path, &bytes)
         }

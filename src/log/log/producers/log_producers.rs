@@ -16,7 +16,6 @@ use crate::locks::Mutex;
 use crate::log::log::Log;
 use crate::log::reading::frames::tag_before;
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs::Access;
 use crate::log::types::{LogError, Offset};
 
 /// Fewer bytes of frames are scanned faster than a file is replaced.
@@ -153,9 +152,7 @@ impl LogProducers {
                 return sync_and_save(loaded, log, true);
             }
             // The file may have been written before the log was first compacted, without a sync.
-            let path = log.dir().producers_path();
-            let synced = log.dir().open_file(&path, Access::Read)?.sync_all();
-            synced.map_err(|error| LogError::io("sync", &path, error))
+            log.dir().sync_file(&log.dir().producers_path())
         })
     }
 

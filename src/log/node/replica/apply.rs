@@ -22,7 +22,6 @@ use crate::log::node::wal::Boundary;
 use crate::log::raft::RaftDir;
 use crate::log::reading::view::SegmentInfo;
 use crate::log::system::dir::LogDir;
-use crate::log::system::fs;
 use crate::log::system::overlap::overlap_syncs;
 use crate::log::transactions::{AbortedRange, NumberEdit, Numbers, OUTCOMES_FILE, Outcomes};
 use crate::log::types::{EntryId, LogError, LogId, LogName, Offset, check_removal};
@@ -755,8 +754,7 @@ impl Replica {
 
     /// The folder with the files that were fetched for a snapshot, each named after its log's id.
     fn staged_outcomes(&self) -> LogDir {
-        let incoming = self.incoming();
-        LogDir { path: incoming.path.join(OUTCOMES_FILE), ..incoming }
+        self.incoming().join(OUTCOMES_FILE)
     }
 
     /// Keeps a peer's outcomes for a log of a snapshot until that is installed. `None` means that the cluster has
@@ -777,7 +775,7 @@ impl Replica {
         self.folder.create(&self.incoming())?;
         self.folder.create(&dir)?;
         let path = dir.path.join(entry.id.to_string());
-        dir.replace_file(&path, |file| fs::write_full(&**file, &bytes, 0))?;
+        dir.write_file(&path, &bytes)?;
         Ok(Extent {
             first_local: outcomes.complete_from().clamp(extent.first_local, extent.append_offset),
             ..extent
@@ -791,7 +789,7 @@ impl Replica {
         }
         let staged = self.staged_outcomes().path.join(entry.id.to_string());
         let path = dir.path.join(OUTCOMES_FILE);
-        dir.fs.rename(&staged, &path).map_err(|error| LogError::io("rename to", &path, error))?;
+        dir.rename(&staged, &path)?;
         dir.sync()
     }
 

@@ -103,7 +103,7 @@ pub(super) fn move_segments(copy: LogCopy, to: &LogDir) -> Result<(), LogError> 
             (from.store_path(base), to.store_path(base)),
             (from.index_path(base), to.index_path(base)),
         ] {
-            to.fs.rename(&old, &new).map_err(|error| LogError::io("rename to", &new, error))?;
+            to.rename(&old, &new)?;
         }
     }
     to.sync()

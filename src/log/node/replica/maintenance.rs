@@ -58,8 +58,7 @@ type FindProtection<'a> =
 
 impl Replica {
     pub(super) fn repair_dir(&self) -> LogDir {
-        let root = &self.folder.root;
-        LogDir { path: root.path.join(RAFT_DIR).join("repair"), ..root.clone() }
+        self.folder.root.join(RAFT_DIR).join("repair")
     }
 
     /// Begins to repair the segment that holds `offset`, and seals it if it is the active one. Only one repair may run
@@ -520,8 +519,7 @@ impl PassControl for Stoppable<'_> {
 /// those markers have deleted.
 impl Replica {
     pub(super) fn incoming(&self) -> LogDir {
-        let root = &self.folder.root;
-        LogDir { path: root.path.join(RAFT_DIR).join("incoming"), ..root.clone() }
+        self.folder.root.join(RAFT_DIR).join("incoming")
     }
 
     /// Removes what was copied.
@@ -608,8 +606,7 @@ impl Replica {
     }
 
     fn copy_dir(&self, id: LogId) -> LogDir {
-        let incoming = self.incoming();
-        LogDir { path: incoming.path.join(id.to_string()), ..incoming }
+        self.incoming().join(&id.to_string())
     }
 
     fn open_copy(
@@ -780,8 +777,7 @@ impl Replica {
 const OLD: &str = "replaced";
 
 fn rename(from: &LogDir, to: &LogDir) -> Result<(), LogError> {
-    let renamed = from.fs.rename(&from.path, &to.path);
-    renamed.map_err(|error| LogError::io("rename to", &to.path, error))?;
+    from.rename(&from.path, &to.path)?;
     to.sync_parent()
 }
 
