@@ -31,7 +31,6 @@ use super::peers::channels::{
 };
 use super::peers::inbound::Inbound;
 use super::peers_server::PeersService;
-use super::runtime::directory::failed;
 use super::runtime::machine::Listener;
 use super::runtime::thread::TaskThread;
 use crate::locks::Mutex;
@@ -56,23 +55,22 @@ pub struct Node {
 
 impl Node {
     /// Starts a node, and returns once it belongs to a cluster, which may have to wait for other nodes. Peers connect
-    /// to `listener`, and learn `kafka` and `health_state` before the node can lead. A directory without a WAL is
-    /// migrated.
+    /// to `listener`, and learn the Kafka addresses and the health in `parts` before the node can lead. A directory
+    /// without a WAL is migrated.
     ///
     /// Fails with the errors of opening a log, and with `HasRecords` if the directory has a standalone log.
     pub(crate) async fn start_on(
         listener: impl Listener,
         mut config: NodeConfig,
         limits: NodeLimits,
-        ServerParts { kafka, bucket, health_state, size_limit }: ServerParts,
+        parts: ServerParts,
         metrics: Option<Arc<Metrics>>,
     ) -> Result<Node, LogError> {
         config.log.max_record_bytes = config.log.max_record_bytes.min(MAX_RECORD_BYTES);
         let thread = TaskThread::start("proglog-raft");
-        let thread = thread.map_err(|error| failed("start a thread for", &config.dir, error))?;
-        let state = Arc::new(NodeState::new(config, limits, kafka, health_state, thread));
-        bucket.map(|bucket| state.bucket.set(bucket));
-        size_limit.map(|max_bytes| state.size_limit.set(max_bytes));
+        let thread =
+            thread.map_err(|error| LogError::io("start a thread for", &config.dir, error))?;
+        let state = Arc::new(NodeState::new(config, limits, parts, thread));
         state.peer_table.load(&state.peer_table_file());
 
         // The peer port is served only afterwards, or peers would take this node for an empty one.

@@ -137,7 +137,7 @@ fn limits() -> NodeLimits {
 /// The errors of a checkpoint or a pass.
 pub async fn pack(node: &Node, id: LogId, options: PackOptions) -> Result<Packed, LogError> {
     let replica = Arc::clone(node.cluster_backend.member.consensus.replica());
-    let served = node.cluster_backend.state.bucket.get().cloned();
+    let served = node.cluster_backend.state.bucket.clone();
     let pass = spawn_blocking(move || {
         if options.compact && served.is_some_and(|served| served.is_compaction_paused()) {
             return Ok(Packed::default());

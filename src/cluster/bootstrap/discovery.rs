@@ -52,7 +52,7 @@ impl NodeState {
                     BootstrapPlan::Join(cluster) => drop(self.create_member(cluster).await?),
                     BootstrapPlan::Bootstrap if !discovery.may_bootstrap() => {}
                     BootstrapPlan::Bootstrap => {
-                        if let Some(served) = self.bucket.get() {
+                        if let Some(served) = &self.bucket {
                             served.bucket.check_unused().await?;
                         }
                         self.create_member(random_id(&self.config.dir)?).await?;

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::{list_of_one, read_list};
-use crate::cluster::runtime::directory::{failed, random_id};
+use crate::cluster::runtime::directory::random_id;
 use crate::cluster::runtime::machine::files;
 use crate::log::node::replica::{Replica, ReplicaConfig};
 use crate::log::node::wal::{Boundary, EntryId, MemberLog, Seat};
@@ -50,7 +50,7 @@ impl Membership {
 
     fn read(dir: &Path, seat: &Seat) -> Result<Membership, LogError> {
         let members = seat.members.as_deref().map(read_list).transpose();
-        let members = members.map_err(|error| failed("read the members in", dir, error))?;
+        let members = members.map_err(|error| LogError::io("read the members in", dir, error))?;
         let members = members.unwrap_or_default();
         let server = members.get(&seat.identity.node).cloned();
         let mut members: Vec<Peer> = members.into_values().collect();
@@ -141,7 +141,7 @@ impl StoppedServer {
         let raft = dir.join("raft");
         match fs::remove_dir_all(&raft) {
             Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(failed("remove", &raft, error))
+                Err(LogError::io("remove", &raft, error))
             }
             _ => Ok(true),
         }

@@ -79,7 +79,7 @@ impl ClusterBackend {
             member.clone(),
             health.subscribe(),
             Meter::new(metrics),
-            state.bucket.get().cloned(),
+            state.bucket.clone(),
         ));
         if let Some(scrub) = &state.health_state.scrub {
             disown_foreign_stores(&*table, scrub);
@@ -134,10 +134,7 @@ impl ClusterBackend {
     pub(in crate::cluster) async fn blocking<T: Send + 'static>(
         work: impl FnOnce() -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, ServiceError> {
-        match spawn_blocking(work).await {
-            Ok(done) => done.map_err(ServiceError::from),
-            Err(error) => Err(ServiceError::internal(error)),
-        }
+        Ok(spawn_blocking(work).await.map_err(ServiceError::internal)??)
     }
 
     /// Waits until this node has applied the leader's read index. Fails at once if it can't catch up any more.

@@ -157,12 +157,8 @@ impl LogCopy for ClusterLog {
     fn evicted(&self) -> Result<Option<Evicted>, LogError> {
         let first_local = self.log.extent().first_local;
         let catalog = self.backend.member.consensus.replica().catalog();
-        Ok(Evicted::of(
-            (&self.log.name, self.log.id),
-            first_local,
-            &catalog,
-            self.backend.state.bucket.get(),
-        ))
+        let bucket = self.backend.state.bucket.as_ref();
+        Ok(Evicted::of((&self.log.name, self.log.id), first_local, &catalog, bucket))
     }
 
     fn submit_append(&self, append: Append) -> Reply<'_, PendingAppend> {

@@ -92,7 +92,6 @@ pub(crate) struct Disk {
 #[derive(Debug, Default)]
 struct DiskState {
     level: DiskLevel,
-    watermarks: Option<Watermarks>,
     /// The packer's temporary file. The level leaves it out, but no reservation may count on its space.
     temporary: Space,
     /// Reserved, and not written yet.
@@ -124,7 +123,7 @@ impl Drop for Reservation {
 
 impl DiskState {
     fn ballast_bytes(&self) -> Option<u64> {
-        let headroom = self.watermarks?.headroom(self.level.usage?.bytes());
+        let headroom = self.level.watermarks?.headroom(self.level.usage?.bytes());
         Some((headroom / 4).min(MAX_BALLAST_BYTES))
     }
 
@@ -137,7 +136,9 @@ impl DiskState {
 
     /// Rejects space that doesn't fit beside the other reservations.
     fn check(&self, space: Space, claimant: Claimant) -> Result<(), ServiceError> {
-        let Some((marks, usage)) = self.watermarks.zip(self.level.usage) else { return Ok(()) };
+        let Some((marks, usage)) = self.level.watermarks.zip(self.level.usage) else {
+            return Ok(());
+        };
         let spare = |usage: Usage| match claimant {
             Claimant::Leader => usage.available.saturating_sub(marks.headroom(usage) / 2),
             Claimant::Follower | Claimant::Snapshot => {
@@ -200,7 +201,7 @@ impl Disk {
     /// The free space below which this node would reject records as the leader.
     pub(crate) fn min_free_bytes(&self) -> u64 {
         let state = self.state.lock();
-        let marks = state.watermarks.zip(state.level.usage);
+        let marks = state.level.watermarks.zip(state.level.usage);
         marks.map_or(0, |(marks, usage)| marks.headroom(usage.bytes()) / 2)
     }
 
@@ -299,7 +300,6 @@ impl Disk {
         if let Some((usage, inodes)) = check.measure_needed(release) {
             let mut state = self.state.lock();
             state.level.note(usage, inodes, check.watch.watermarks);
-            state.watermarks = check.watch.watermarks;
             state.temporary.n_bytes = check.temporary_bytes;
             state.written = state.written - written;
             state.unmeasured_bytes -= unmeasured_bytes;

@@ -10,7 +10,7 @@ use tokio::sync::{Mutex, OnceCell, watch};
 use tokio::time::{Instant, timeout};
 use tonic::Status;
 
-use super::config::{NodeConfig, NodeLimits};
+use super::config::{NodeConfig, NodeLimits, ServerParts};
 use super::disk::Disk;
 use super::divergence;
 use super::local_member::Member;
@@ -22,7 +22,7 @@ use crate::cluster::peers::peer::to_members;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
 use crate::cluster::raft::{Consensus, Links, RaftStatus, read_list};
-use crate::cluster::runtime::directory::{failed, random_id};
+use crate::cluster::runtime::directory::random_id;
 use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
 use crate::cluster::runtime::thread::TaskThread;
 use crate::locks;
@@ -42,10 +42,9 @@ pub(crate) const GOSSIP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) struct NodeState {
     pub(crate) config: NodeConfig,
     pub(crate) limits: NodeLimits,
-    /// Set before the node starts, if it runs with a bucket.
-    pub(crate) bucket: OnceLock<Arc<ServedBucket>>,
-    /// Set before the node starts, if its server has a size limit.
-    pub(crate) size_limit: OnceLock<u64>,
+    pub(crate) bucket: Option<Arc<ServedBucket>>,
+    /// The size limit of the node's server.
+    size_limit: Option<u64>,
     /// Set once the node serves its logs.
     pub(crate) backend: OnceLock<Weak<dyn Backend>>,
     pub(crate) peer_table: Arc<PeerTable>,
@@ -73,8 +72,7 @@ impl NodeState {
     pub(crate) fn new(
         config: NodeConfig,
         limits: NodeLimits,
-        kafka: KafkaAddresses,
-        health_state: Arc<HealthState>,
+        ServerParts { kafka, bucket, health_state, size_limit }: ServerParts,
         thread: TaskThread,
     ) -> NodeState {
         let tls = config.tls.as_ref().map(|tls| Arc::clone(&tls.client));
@@ -91,8 +89,8 @@ impl NodeState {
             removed: AtomicBool::new(false),
             is_stopping: watch::Sender::new(false),
             retention: OnceLock::new(),
-            bucket: OnceLock::new(),
-            size_limit: OnceLock::new(),
+            bucket,
+            size_limit,
             backend: OnceLock::new(),
             kafka,
             led_at: locks::Mutex::new(Instant::now()),
@@ -170,14 +168,14 @@ impl NodeState {
             quorum: Default::default(),
         };
 
-        if let Some(max_bytes) = self.size_limit.get() {
-            replica.set_size_limit(*max_bytes);
+        if let Some(max_bytes) = self.size_limit {
+            replica.set_size_limit(max_bytes);
         }
         let replica = Arc::new(replica);
         let thread = self.thread.clone();
         let started = Consensus::start(replica, links.clone(), self.config.timing, thread).await;
         let consensus =
-            started.map_err(|error| failed("start Raft in", &self.config.dir, error))?;
+            started.map_err(|error| LogError::io("start Raft in", &self.config.dir, error))?;
 
         let disk = Arc::new(Disk::new(
             self.config.dir.clone(),
@@ -376,14 +374,8 @@ mod tests {
             watermarks: None,
         };
         let thread = TaskThread::start("test").expect("a thread");
-        let info = NodeState::new(
-            config,
-            NodeLimits::default(),
-            KafkaAddresses::default(),
-            Arc::default(),
-            thread,
-        )
-        .describe();
+        let info = NodeState::new(config, NodeLimits::default(), ServerParts::default(), thread)
+            .describe();
         assert_eq!((info.lowest_protocol, info.highest_protocol), (12, 14));
     }
 }

@@ -14,7 +14,7 @@ use super::protocol::{INCOMPATIBLE, PROTOCOLS, is_compatible, reported_protocol}
 use crate::cluster::runtime::machine::files;
 use crate::locks::Mutex;
 use crate::log;
-use crate::log::fs::Access;
+use crate::log::fs::{Access, read_full, write_full};
 use crate::wire::peers::{self, Fence, NodeInfo, PeerReport};
 
 /// How long gossip counts as proof that its sender runs. Nodes gossip each second.
@@ -496,24 +496,14 @@ pub(super) fn replace(file: &Path, facts: &BTreeMap<u64, Remembered>) -> io::Res
         _ => {}
     }
     let written = files.open(&new, Access::CreateNew)?;
-    let facts = serde_json::to_vec(facts)?;
-    let mut n_written = 0;
-    while n_written < facts.len() {
-        n_written += written.write_at(&facts[n_written..], n_written as u64)?;
-    }
+    write_full(&*written, &serde_json::to_vec(facts)?, 0)?;
     files.rename(&new, file)
 }
 
 fn read_all(file: &Path) -> io::Result<Vec<u8>> {
     let file = files().open(file, Access::Read)?;
     let mut bytes = vec![0; file.len()? as usize];
-    let mut n_read = 0;
-    while n_read < bytes.len() {
-        match file.read_at(&mut bytes[n_read..], n_read as u64)? {
-            0 => break,
-            n => n_read += n,
-        }
-    }
+    let n_read = read_full(&*file, &mut bytes, 0)?;
     bytes.truncate(n_read);
     Ok(bytes)
 }

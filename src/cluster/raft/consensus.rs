@@ -229,10 +229,7 @@ impl Consensus {
             tracing::error!(%error, "Raft didn't shut down cleanly");
         }
         let replica = Arc::clone(self.replica());
-        match spawn_blocking(move || replica.close()).await {
-            Ok(closed) => closed,
-            Err(_) => Err(LogError::Panicked),
-        }
+        spawn_blocking(move || replica.close()).await.unwrap_or(Err(LogError::Panicked))
     }
 
     /// Shuts Raft down without closing the log.

@@ -18,7 +18,7 @@ pub(crate) async fn truncate_as_leader(
     offset: Offset,
 ) -> Result<Offset, ServiceError> {
     let note_truncation = || {
-        if let Some(served) = state.bucket.get() {
+        if let Some(served) = &state.bucket {
             served.note_truncation();
         }
     };

@@ -2,7 +2,7 @@
 //!
 //! - `machine`, `simulated_machine`: the real ones, and the simulated ones
 //! - `thread`: the Raft thread
-//! - `directory`: random IDs, and I/O errors with a path
+//! - `directory`: random IDs
 
 pub(super) mod directory;
 pub(super) mod machine;

@@ -13,7 +13,8 @@ mod write_behind;
 pub use interface::{Access, DirEntry, DirLock, FileId, FileSystem, LockKind, StorageFile};
 pub use os::OsFileSystem;
 pub(in crate::log) use ownership::close_to_others;
-pub(in crate::log) use whole::{copy, read_full, reserve, write_full, write_zeros};
+pub(in crate::log) use whole::{copy, reserve, write_zeros};
+pub(crate) use whole::{read_full, write_full};
 
 pub use super::mmap::Mapping;
 

@@ -316,7 +316,7 @@ pub(super) fn find_protection(
         let last = Offset(limit.0 - 1);
         return Ok(Some(if is_young { Protection::MinimumLag } else { Protection::Hold(last) }));
     }
-    let is_paused = state.bucket.get().is_some_and(|served| served.is_compaction_paused());
+    let is_paused = state.bucket.as_ref().is_some_and(|served| served.is_compaction_paused());
     Ok(is_paused.then_some(Protection::Upload))
 }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::interface::StorageFile;
 
 /// Reads until `buffer` is full or the file ends. Returns how many bytes were read.
-pub(in crate::log) fn read_full(
+pub(crate) fn read_full(
     file: &dyn StorageFile,
     buffer: &mut [u8],
     position: u64,
@@ -24,11 +24,7 @@ pub(in crate::log) fn read_full(
 }
 
 /// Writes all of `bytes`.
-pub(in crate::log) fn write_full(
-    file: &dyn StorageFile,
-    bytes: &[u8],
-    position: u64,
-) -> io::Result<()> {
+pub(crate) fn write_full(file: &dyn StorageFile, bytes: &[u8], position: u64) -> io::Result<()> {
     let mut n_written = 0;
     while n_written < bytes.len() {
         match file.write_at(&bytes[n_written..], position + n_written as u64) {
