@@ -79,19 +79,6 @@ fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-#[test]
-fn members_are_read_as_they_were_written_and_no_cut_list_is_read() {
-    let voters = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
-    let peer = |member| Peer { name: format!("{member}"), address: format!("host-{member}:8401") };
-    let peers: BTreeMap<u64, Peer> = (1..=4).map(|member| (member, peer(member))).collect();
-    let members = Membership::new(voters, peers).expect("members");
-    let bytes = encode(&members);
-    assert_eq!(decode(&bytes).expect("the same members"), members);
-    for n_bytes in 0..bytes.len() {
-        decode(&bytes[..n_bytes]).expect_err("a part of the list");
-    }
-}
-
 // Reads and creates an encoded membership, for offline operations.
 
 /// The encoded membership of a single-node cluster.
@@ -104,4 +91,23 @@ pub(crate) fn list_of_one(id: u64, peer: Peer) -> Vec<u8> {
 pub(crate) fn read_list(members: &[u8]) -> io::Result<BTreeMap<u64, Peer>> {
     let members = decode(members)?;
     Ok(members.nodes().map(|(id, peer)| (*id, peer.clone())).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_are_read_as_they_were_written_and_no_cut_list_is_read() {
+        let voters = vec![BTreeSet::from([1, 2]), BTreeSet::from([2, 3])];
+        let peer =
+            |member| Peer { name: format!("{member}"), address: format!("host-{member}:8401") };
+        let peers: BTreeMap<u64, Peer> = (1..=4).map(|member| (member, peer(member))).collect();
+        let members = Membership::new(voters, peers).expect("members");
+        let bytes = encode(&members);
+        assert_eq!(decode(&bytes).expect("the same members"), members);
+        for n_bytes in 0..bytes.len() {
+            decode(&bytes[..n_bytes]).expect_err("a part of the list");
+        }
+    }
 }

@@ -243,15 +243,20 @@ pub(crate) fn to_transfer(
     ))
 }
 
-#[test]
-fn a_transfer_overrides_only_the_lease_of_the_leader_that_has_asked_for_it() {
-    let is_authorized = |own, is_leadership_transfer| {
-        let vote = Some(peers::RaftVote { term: 8, id: 2, committed: false });
-        let request = peers::VoteRequest { vote, is_leadership_transfer, ..Default::default() };
-        to_vote_request(request, own).expect("a request").leadership_transfer_from == Some(own)
-    };
-    let leader_of = |term| openraft::Vote::new_committed(term, 1);
-    assert!(is_authorized(leader_of(7), true));
-    assert!(!is_authorized(leader_of(7), false));
-    assert!(!is_authorized(leader_of(8), true));
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_transfer_overrides_only_the_lease_of_the_leader_that_has_asked_for_it() {
+        let is_authorized = |own, is_leadership_transfer| {
+            let vote = Some(peers::RaftVote { term: 8, id: 2, committed: false });
+            let request = peers::VoteRequest { vote, is_leadership_transfer, ..Default::default() };
+            to_vote_request(request, own).expect("a request").leadership_transfer_from == Some(own)
+        };
+        let leader_of = |term| openraft::Vote::new_committed(term, 1);
+        assert!(is_authorized(leader_of(7), true));
+        assert!(!is_authorized(leader_of(7), false));
+        assert!(!is_authorized(leader_of(8), true));
+    }
 }

@@ -126,11 +126,16 @@ pub(crate) fn append(wal: &MemberLog, entries: &[EntryOf<Types>]) -> Result<(), 
     wal.append(&entries.collect::<Vec<_>>())
 }
 
-#[test]
-fn a_storage_error_is_shown_as_the_log_has_put_it() {
-    use openraft::StorageError;
-    use openraft::errors::{ErrorSource, Fatal};
-    let error = io::Error::other(LogError::Closed);
-    let fatal = Fatal::from(StorageError::<Types>::read_logs(ErrorSource::from_error(&error)));
-    assert_eq!(cause_of(&fatal), LogError::Closed.to_string());
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_storage_error_is_shown_as_the_log_has_put_it() {
+        use openraft::StorageError;
+        use openraft::errors::{ErrorSource, Fatal};
+        let error = io::Error::other(LogError::Closed);
+        let fatal = Fatal::from(StorageError::<Types>::read_logs(ErrorSource::from_error(&error)));
+        assert_eq!(cause_of(&fatal), LogError::Closed.to_string());
+    }
 }
