@@ -102,15 +102,13 @@ impl Baselines {
 
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut message = MessageWriter::default();
-        for (log, baseline) in &self.0 {
-            message.message(1, |message| {
-                message.fixed_64(1, log.0);
-                message.number(2, baseline.offsets.start.0);
-                message.number(3, baseline.offsets.end.0);
-                message.number(4, baseline.n_bytes);
-                message.optional_number(5, baseline.legacy_limit);
-            });
-        }
+        message.repeated(1, &self.0, |message, (log, baseline)| {
+            message.fixed_64(1, log.0);
+            message.number(2, baseline.offsets.start.0);
+            message.number(3, baseline.offsets.end.0);
+            message.number(4, baseline.n_bytes);
+            message.optional_number(5, baseline.legacy_limit);
+        });
         message.into_bytes()
     }
 

@@ -134,7 +134,7 @@ impl BucketState {
     pub(in crate::log) fn read(
         message: &mut MessageReader<'_>,
     ) -> Result<BucketState, DecodeError> {
-        let text = str::from_utf8(message.bytes(1)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)?;
+        let text = message.text(1)?;
         let (url, former) = match Vec::from_iter(text.splitn(3, ' '))[..] {
             [url] => (url, None),
             [url, former, manifest] => {
@@ -147,8 +147,7 @@ impl BucketState {
             url: url.to_owned(),
             former,
             confirmed: message.message(2, ObjectId::read)?,
-            attempts: std::iter::from_fn(|| message.message(3, ObjectId::read).transpose())
-                .collect::<Result<_, _>>()?,
+            attempts: message.repeated(3, ObjectId::read)?,
             evicts: message.flag(4)?,
         })
     }

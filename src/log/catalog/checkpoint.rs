@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::codec::{self, repeated};
+use super::codec;
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::message::{
+    DecodeError, MALFORMED, MessageReader, MessageWriter, read_id, write_id,
+};
 use crate::log::raft::{Boundary, RaftDir};
 use crate::log::types::{EntryId, LogError, LogId, Offset};
 
@@ -85,10 +87,8 @@ impl Checkpoint {
 
     pub(crate) fn encode(&self) -> Result<Vec<u8>, LogError> {
         item::encode(KIND, |message| {
-            codec::write_logs(message, &self.catalog);
-            for (id, log) in &self.logs {
-                message.message(4, |message| write_log(message, *id, log));
-            }
+            codec::write_logs(message, self.catalog.logs());
+            message.repeated(4, &self.logs, |message, (id, log)| write_log(message, *id, log));
             if let Some(last) = self.last {
                 message.message(5, |message| write_id(message, last));
             }
@@ -112,18 +112,8 @@ impl Checkpoint {
 
     /// Accepts only what [`Checkpoint::encode`] can have written.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Checkpoint> {
-        let (message, []) = item::split(bytes)? else { return None };
-        item::decode(KIND, message, read).ok()
+        item::decode_single(KIND, bytes, read).ok()
     }
-}
-
-fn write_id(message: &mut MessageWriter, id: EntryId) {
-    message.number(1, id.index);
-    message.number(2, id.term);
-}
-
-fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, DecodeError> {
-    Ok(EntryId { index: message.number(1)?, term: message.number(2)? })
 }
 
 fn write_log(message: &mut MessageWriter, id: LogId, log: &StoredLog) {
@@ -148,7 +138,7 @@ fn read_log(message: &mut MessageReader<'_>) -> Result<(LogId, StoredLog), Decod
 
 fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
     let catalog = codec::catalog_of(codec::read_logs(message)?, Vec::new())?;
-    let logs = repeated(message, 4, read_log)?;
+    let logs = message.repeated(4, read_log)?;
     let checkpoint = Checkpoint {
         logs: logs.iter().copied().collect(),
         last: message.message(5, read_id)?,

@@ -1,13 +1,11 @@
 //! The bytes of the catalog's first item, as `docs/internals/format-catalog.md` specifies it.
 
-pub(super) mod fields;
 pub(in crate::log) mod transactions;
 
 use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
-use self::fields::text;
 use self::transactions::{read_states, write_states};
 use super::access;
 use super::baseline::Baselines;
@@ -22,9 +20,7 @@ use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::transactions::{read_numbers, write_numbers};
-use crate::log::types::{LogError, LogId, Offset};
-
-pub(in crate::log) use self::fields::{read_name, repeated};
+use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.
 const CURSORS_FIELD: u8 = 7;
@@ -93,10 +89,8 @@ fn settings_in(fields: impl RangeBounds<u8>) -> impl Iterator<Item = SettingKey>
 
 pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
     item::encode(FileKind::Catalog, |message| {
-        write_logs(message, catalog);
-        for id in catalog.deleted() {
-            message.message(4, |message| message.fixed_64(1, id.0));
-        }
+        write_logs(message, catalog.logs());
+        message.repeated(4, catalog.deleted(), |message, id| message.fixed_64(1, id.0));
         write_groups(message, 5, catalog);
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
         write_states(message, TRANSACTIONS_FIELD, catalog);
@@ -115,10 +109,14 @@ pub(super) fn write_features(
     catalog: &Catalog,
 ) {
     catalog.features.write(message, field_of, ..baselines_field);
-    write_baselines(message, baselines_field, catalog);
+    if let Some(baselines) = &catalog.baselines {
+        message.bytes(baselines_field, &baselines.encode());
+    }
     write_staged(message, baselines_field + 1, catalog);
     catalog.features.write(message, field_of, baselines_field..access_field);
-    write_access(message, access_field, catalog);
+    if catalog.features.contains(StoredFeature::Access) {
+        message.message(access_field, |it| access::codec::write_table(it, &catalog.access));
+    }
     catalog.features.write(message, field_of, access_field..);
 }
 
@@ -139,24 +137,19 @@ pub(super) fn read_features(
     catalog.baselines = message.message(baselines_field, Baselines::read)?;
     let mut catalog = read_staged(message, baselines_field + 1, catalog)?;
     catalog.features.read(message, field_of, baselines_field..access_field)?;
-    let mut catalog = read_access(message, access_field, catalog)?;
+    if let Some(access) = message.message(access_field, access::codec::read_table)? {
+        catalog.features.insert(StoredFeature::Access);
+        catalog.access = Arc::new(access);
+    }
     catalog.features.read(message, field_of, access_field..)?;
     Ok(catalog)
-}
-
-fn write_baselines(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
-    if let Some(baselines) = &catalog.baselines {
-        message.bytes(field, &baselines.encode());
-    }
 }
 
 fn write_staged(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
     if catalog.features.contains(StoredFeature::StagedLogs) {
         let had_replacements = catalog.features.contains(StoredFeature::Replacements);
         message.message(field, |message| {
-            for log in catalog.staged_logs() {
-                message.message(3, |message| write_log(message, log));
-            }
+            write_logs(message, catalog.staged_logs());
             message.number(HAD_REPLACEMENTS_FIELD, had_replacements.into());
         });
     }
@@ -185,25 +178,6 @@ fn read_staged(
     }
     logs.into_iter().for_each(|log| catalog.put_staged(log));
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
-}
-
-fn write_access(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
-    if catalog.features.contains(StoredFeature::Access) {
-        message.message(field, |message| access::codec::write_table(message, &catalog.access));
-    }
-}
-
-/// Adds the ACL rules and users in a field to the catalog.
-fn read_access(
-    message: &mut MessageReader<'_>,
-    field: u8,
-    mut catalog: Catalog,
-) -> Result<Catalog, DecodeError> {
-    if let Some(access) = message.message(field, access::codec::read_table)? {
-        catalog.features.insert(StoredFeature::Access);
-        catalog.access = Arc::new(access);
-    }
-    Ok(catalog)
 }
 
 pub(super) fn write_bucket(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -237,7 +211,7 @@ pub(in crate::log) fn write_group(message: &mut MessageWriter, name: &str, state
 type Group = (String, Option<Arc<[u8]>>);
 
 pub(in crate::log) fn read_group(message: &mut MessageReader<'_>) -> Result<Group, DecodeError> {
-    let name = text(message, 1)?;
+    let name = message.text(1)?;
     Cursor::check_name(name).map_err(|_| MALFORMED)?;
     Ok((name.to_owned(), message.bytes(2)?.map(Arc::from)))
 }
@@ -248,7 +222,7 @@ pub(super) fn read_groups(
     field: u8,
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
-    let groups = repeated(message, field, read_group)?;
+    let groups = message.repeated(field, read_group)?;
     if !groups.is_sorted_by(|one, next| one.0 < next.0) {
         return Err(MALFORMED);
     }
@@ -258,19 +232,19 @@ pub(super) fn read_groups(
     Ok(catalog)
 }
 
-pub(super) fn write_logs(message: &mut MessageWriter, catalog: &Catalog) {
-    for log in catalog.logs() {
-        message.message(3, |message| write_log(message, log));
-    }
+/// The reverse of [`read_logs`].
+pub(in crate::log) fn write_logs<'a>(
+    message: &mut MessageWriter,
+    logs: impl IntoIterator<Item = &'a LogEntry>,
+) {
+    message.repeated(3, logs, write_log);
 }
 
 pub(in crate::log) fn write_log(message: &mut MessageWriter, log: &LogEntry) {
     message.fixed_64(1, log.id.0);
     message.bytes(2, log.name.as_str().as_bytes());
     write_settings_around(message, &log.settings, |message| {
-        for cursor in log.cursors() {
-            message.message(CURSORS_FIELD, |message| write_cursor(message, cursor));
-        }
+        message.repeated(CURSORS_FIELD, log.cursors(), write_cursor);
     });
     if !log.definition.is_empty() {
         message.message(DEFINITION_FIELD, |it| write_definition(it, &log.definition));
@@ -287,21 +261,12 @@ pub(in crate::log) fn write_log(message: &mut MessageWriter, log: &LogEntry) {
     message.number(SWAP_END_FIELD, log.swap_end.0);
 }
 
-/// The reverse of [`read_logs`].
-pub(in crate::log) fn write_entries(message: &mut MessageWriter, logs: &[LogEntry]) {
-    for log in logs {
-        message.message(3, |message| write_log(message, log));
-    }
-}
-
 pub(in crate::log) fn write_definition(message: &mut MessageWriter, definition: &Definition) {
     message.number(1, definition.n_replicas.unwrap_or(0).into());
-    for (name, value) in definition.texts() {
-        message.message(2, |message| {
-            message.bytes(1, name.as_bytes());
-            message.bytes(2, value.as_bytes());
-        });
-    }
+    message.repeated(2, definition.texts(), |message, (name, value)| {
+        message.bytes(1, name.as_bytes());
+        message.bytes(2, value.as_bytes());
+    });
     message.optional_number(3, definition.producer_codec.map(|codec| codec as u64));
 }
 
@@ -309,9 +274,8 @@ pub(in crate::log) fn read_definition(
     message: &mut MessageReader<'_>,
 ) -> Result<Definition, DecodeError> {
     let n_replicas = u16::try_from(message.number(1)?).map_err(|_| MALFORMED)?;
-    let texts = repeated(message, 2, |message| {
-        Ok((text(message, 1)?.to_owned(), text(message, 2)?.to_owned()))
-    })?;
+    let texts = message
+        .repeated(2, |message| Ok((message.text(1)?.to_owned(), message.text(2)?.to_owned())))?;
     let is_valid = texts.is_sorted_by(|one, next| one.0 < next.0);
     let n_replicas = (n_replicas > 0).then_some(n_replicas);
     let mut definition = is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)?;
@@ -352,7 +316,7 @@ pub(in crate::log) fn write_cursor(message: &mut MessageWriter, cursor: &Cursor)
 pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
     item::decode(FileKind::Catalog, message, |message| {
         let logs = read_logs(message)?;
-        let deleted = repeated(message, 4, |message| message.fixed_64(1).map(LogId))?;
+        let deleted = message.repeated(4, |message| message.fixed_64(1).map(LogId))?;
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
         let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
@@ -377,14 +341,14 @@ pub(super) fn has_distinct_ids(catalog: &Catalog) -> bool {
 pub(in crate::log) fn read_logs(
     message: &mut MessageReader<'_>,
 ) -> Result<Vec<LogEntry>, DecodeError> {
-    repeated(message, 3, read_log)
+    message.repeated(3, read_log)
 }
 
 pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEntry, DecodeError> {
     let id = LogId(message.fixed_64(1)?);
     let name = read_name(message)?;
     let (settings, cursors) =
-        read_settings_around(message, |message| repeated(message, CURSORS_FIELD, read_cursor))?;
+        read_settings_around(message, |message| message.repeated(CURSORS_FIELD, read_cursor))?;
     let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
     let numbers = message.message(NUMBERS_FIELD, read_numbers)?;
     let eviction = message.message(EVICTION_FIELD, Eviction::read)?;
@@ -401,6 +365,10 @@ pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEnt
     log.is_replacement = message.flag(REPLACEMENT_FIELD)?;
     log.swap_end = Offset(message.number(SWAP_END_FIELD)?);
     is_valid.then_some(log).ok_or(MALFORMED)
+}
+
+pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogName, DecodeError> {
+    LogName::new(message.text(2)?).map_err(|_| MALFORMED)
 }
 
 pub(in crate::log) fn read_settings(
@@ -427,12 +395,12 @@ fn read_settings_around<'a, T>(
 }
 
 pub(in crate::log) fn read_cursor(message: &mut MessageReader<'_>) -> Result<Cursor, DecodeError> {
-    let name = text(message, 1)?;
+    let name = message.text(1)?;
     Cursor::check_name(name).map_err(|_| MALFORMED)?;
     Ok(Cursor {
         name: name.to_owned(),
         offset: Offset(message.number(2)?),
-        note: text(message, 3)?.to_owned(),
+        note: message.text(3)?.to_owned(),
         updated_us: message.fixed_64(4)?,
         hold: message.flag(5)?,
         is_group: message.flag(6)?,

@@ -13,8 +13,8 @@ use super::access;
 use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
 use super::change::Edit;
+use super::codec;
 use super::codec::transactions::{read_number_edit, read_state, write_number_edit, write_state};
-use super::codec::{self, repeated};
 use super::feature::StoredFeature;
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
@@ -91,7 +91,7 @@ fn write_edit(message: &mut MessageWriter, edit: &Edit) {
             message.fixed_64(1, id.0);
             message.bytes(2, name.as_str().as_bytes());
         }),
-        Edit::Replace(logs) => message.message(REPLACE_FIELD, |it| codec::write_entries(it, logs)),
+        Edit::Replace(logs) => message.message(REPLACE_FIELD, |it| codec::write_logs(it, logs)),
         Edit::Forget(id) => message.message(13, |message| message.fixed_64(1, id.0)),
         Edit::Define(_, definition) => {
             message.message(14, |message| codec::write_definition(message, definition));
@@ -236,8 +236,7 @@ pub(in crate::log) fn replay(bytes: &[u8]) -> Result<Replayed, DecodeError> {
 
     let mut unfinished = BTreeSet::new();
     while let Some((message, after)) = item::split(rest) {
-        let read = |message: &mut _| repeated(message, 6, read_edit);
-        let edits = item::decode(FileKind::Catalog, message, read)?;
+        let edits = item::decode(FileKind::Catalog, message, |it| it.repeated(6, read_edit))?;
         // Only the marks of a creation add a log and delete it in one item.
         unfinished.extend(edits.iter().filter_map(Edit::added_log));
         edits.into_iter().try_for_each(|edit| put_checked(&mut catalog, edit))?;

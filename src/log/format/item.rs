@@ -99,6 +99,18 @@ pub(in crate::log) fn decode<'a, T>(
     message.read_all(read)
 }
 
+/// Decodes bytes that have to be exactly one item.
+pub(in crate::log) fn decode_single<'a, T>(
+    kind: FileKind,
+    bytes: &'a [u8],
+    read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
+) -> Result<T, DecodeError> {
+    match split(bytes) {
+        Some((message, [])) => decode(kind, message, read),
+        _ => Err(DecodeError::Damage("its checksum is wrong")),
+    }
+}
+
 /// The number of bytes of an item with a message of this length.
 const fn item_bytes(message_bytes: usize) -> usize {
     PREFIX_BYTES + message_bytes.next_multiple_of(4) + CHECKSUM_BYTES

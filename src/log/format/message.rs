@@ -4,7 +4,7 @@
 //! with greater numbers, also in messages within messages.
 
 use crate::log::format::protobuf::{Fields, put_varint, varint_len};
-use crate::log::types::CorruptReason;
+use crate::log::types::{CorruptReason, EntryId};
 
 /// Why a file can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,6 +106,18 @@ impl MessageWriter {
         write(&mut inner);
         self.bytes(field, &inner.bytes);
     }
+
+    /// Writes a message for each item.
+    pub(in crate::log) fn repeated<T>(
+        &mut self,
+        field: u8,
+        items: impl IntoIterator<Item = T>,
+        write: impl Fn(&mut MessageWriter, T),
+    ) {
+        for item in items {
+            self.message(field, |message| write(message, item));
+        }
+    }
 }
 
 /// Reads a message field by field, in ascending order.
@@ -163,6 +175,11 @@ impl<'a> MessageReader<'a> {
         Ok(if self.take(field, BYTES) { Some(self.fields.bytes()?) } else { None })
     }
 
+    /// Reads a text, which has to be there.
+    pub(in crate::log) fn text(&mut self, field: u8) -> Result<&'a str, DecodeError> {
+        str::from_utf8(self.bytes(field)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)
+    }
+
     /// Reads a message within this one, if it is there. `read` has to ask for all of its fields.
     pub(in crate::log) fn message<T>(
         &mut self,
@@ -170,6 +187,15 @@ impl<'a> MessageReader<'a> {
         read: impl FnOnce(&mut MessageReader<'a>) -> Result<T, DecodeError>,
     ) -> Result<Option<T>, DecodeError> {
         self.bytes(field)?.map(|bytes| MessageReader::new(bytes).read_all(read)).transpose()
+    }
+
+    /// Reads all messages in a repeated field.
+    pub(in crate::log) fn repeated<T>(
+        &mut self,
+        field: u8,
+        read: impl Fn(&mut MessageReader<'a>) -> Result<T, DecodeError>,
+    ) -> Result<Vec<T>, DecodeError> {
+        std::iter::from_fn(|| self.message(field, &read).transpose()).collect()
     }
 
     /// Reads the rest of the message, of which nothing may be left over.
@@ -184,4 +210,14 @@ impl<'a> MessageReader<'a> {
             Some(_) => Err(MALFORMED),
         }
     }
+}
+
+/// Writes the ID of a Raft entry as the fields 1 and 2.
+pub(in crate::log) fn write_id(message: &mut MessageWriter, id: EntryId) {
+    message.number(1, id.index);
+    message.number(2, id.term);
+}
+
+pub(in crate::log) fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, DecodeError> {
+    Ok(EntryId { index: message.number(1)?, term: message.number(2)? })
 }

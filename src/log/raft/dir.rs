@@ -163,11 +163,7 @@ impl RaftDir {
     ) -> Result<T, LogError> {
         let file = self.open_required(kind, Access::Read)?;
         let bytes = self.read_item(kind, &*file)?;
-        let value = match item::split(&bytes) {
-            Some((message, [])) => item::decode(kind, message, read),
-            _ => Err(DecodeError::Damage("its checksum is wrong")),
-        };
-        value.map_err(|flaw| self.error(kind, flaw))
+        item::decode_single(kind, &bytes, read).map_err(|flaw| self.error(kind, flaw))
     }
 
     /// Replaces a file atomically: after a crash, it's the old one or the new one. Returns the new one.

@@ -183,15 +183,13 @@ impl TimeIndex {
 
     pub(in crate::log) fn encode(&self) -> Result<Vec<u8>, LogError> {
         item::encode(FileKind::TimeIndex, |message| {
-            for entry in &self.entries {
-                message.message(3, |message| {
-                    message.number(1, entry.start.0);
-                    message.number(2, entry.end.0);
-                    message.number(3, entry.oldest_us);
-                    message.number(4, entry.max_delay_us);
-                    message.optional_number(5, entry.mark);
-                });
-            }
+            message.repeated(3, &self.entries, |message, entry| {
+                message.number(1, entry.start.0);
+                message.number(2, entry.end.0);
+                message.number(3, entry.oldest_us);
+                message.number(4, entry.max_delay_us);
+                message.optional_number(5, entry.mark);
+            });
         })
     }
 

@@ -35,7 +35,16 @@ impl Outcomes {
 
     /// Like [`Outcomes::decode`], but tells damage from a newer format.
     pub(in crate::log) fn try_decode(bytes: &[u8]) -> Result<Outcomes, DecodeError> {
-        decode(bytes)
+        item::decode_single(KIND, bytes, |message| {
+            Ok(Outcomes {
+                numbers: message.message(3, read_numbers)?.ok_or(MALFORMED)?,
+                saved: decode_ranges(message.bytes(4)?.ok_or(MALFORMED)?).ok_or(MALFORMED)?.into(),
+                complete_from: Offset(message.number(5)?),
+                complete_from_number: message.number(6)?,
+                is_backup: message.flag(7)?,
+                deleted_to: Offset(message.number(8)?),
+            })
+        })
     }
 
     /// Reads a log's file. Returns `None` if there is none.
@@ -44,7 +53,7 @@ impl Outcomes {
         // A longer file is damaged, which one more byte is enough to show.
         let max_bytes = item::MAX_BYTES as u64 + 1;
         let Some(bytes) = dir.read_if_there(&path, max_bytes)? else { return Ok(None) };
-        decode(&bytes).map(Some).map_err(|error| match error {
+        Outcomes::try_decode(&bytes).map(Some).map_err(|error| match error {
             DecodeError::Newer => LogError::NewerFormat { path },
             DecodeError::Damage(reason) => LogError::OutcomesDamaged { path, reason },
         })
@@ -74,22 +83,6 @@ impl Outcomes {
 
 fn path_in(dir: &LogDir) -> PathBuf {
     dir.path.join(OUTCOMES_FILE)
-}
-
-fn decode(bytes: &[u8]) -> Result<Outcomes, DecodeError> {
-    let Some((message, [])) = item::split(bytes) else {
-        return Err(DecodeError::Damage("its checksum is wrong"));
-    };
-    item::decode(KIND, message, |message| {
-        Ok(Outcomes {
-            numbers: message.message(3, read_numbers)?.ok_or(MALFORMED)?,
-            saved: decode_ranges(message.bytes(4)?.ok_or(MALFORMED)?).ok_or(MALFORMED)?.into(),
-            complete_from: Offset(message.number(5)?),
-            complete_from_number: message.number(6)?,
-            is_backup: message.flag(7)?,
-            deleted_to: Offset(message.number(8)?),
-        })
-    })
 }
 
 /// Encodes each range as three varints, which are differences and therefore short: the numbers between it and the
@@ -125,12 +118,10 @@ fn decode_ranges(bytes: &[u8]) -> Option<Vec<AbortedRange>> {
 /// Writes the numbers of a log, for its file or for the catalog.
 pub(in crate::log) fn write_numbers(message: &mut MessageWriter, numbers: &Numbers) {
     message.number(1, numbers.next());
-    for (number, end) in numbers.open() {
-        message.message(2, |message| {
-            message.number(1, number);
-            message.number(2, end.0);
-        });
-    }
+    message.repeated(2, numbers.open(), |message, (number, end)| {
+        message.number(1, number);
+        message.number(2, end.0);
+    });
     numbers.unsaved_aborts().for_each(|number| message.number(3, number));
     message.number(4, numbers.n_aborts());
 }
@@ -139,9 +130,7 @@ pub(in crate::log) fn read_numbers(
     message: &mut MessageReader<'_>,
 ) -> Result<Numbers, DecodeError> {
     let next = message.number(1)?;
-    let read_open = |open: &mut MessageReader<'_>| Ok((open.number(1)?, Offset(open.number(2)?)));
-    let open: Vec<_> =
-        iter::from_fn(|| message.message(2, read_open).transpose()).collect::<Result<_, _>>()?;
+    let open = message.repeated(2, |open| Ok((open.number(1)?, Offset(open.number(2)?))))?;
     let unsaved: Vec<_> =
         iter::from_fn(|| message.optional_number(3).transpose()).collect::<Result<_, _>>()?;
     let n_aborts = message.number(4)?;

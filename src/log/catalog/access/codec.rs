@@ -6,7 +6,6 @@ use super::filter::{AclFilter, PatternFilter};
 use super::rule::{AclRule, Operation, PatternType, Permission, ResourceType};
 use super::table::{AccessEdit, StoredAccess};
 use super::user::{ScramMechanism, StoredCredential, StoredUser, UserId};
-use crate::log::catalog::codec::fields::{repeated, text};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 
 type Decoded<T> = Result<T, DecodeError>;
@@ -19,8 +18,8 @@ pub(in crate::log) fn write_table(message: &mut MessageWriter, access: &StoredAc
 }
 
 pub(in crate::log) fn read_table(message: &mut MessageReader<'_>) -> Decoded<StoredAccess> {
-    let rules = repeated(message, 1, read_rule)?;
-    let users = repeated(message, 2, read_user)?;
+    let rules = message.repeated(1, read_rule)?;
+    let users = message.repeated(2, read_user)?;
     let is_valid = rules.is_sorted_by(|one, next| one < next)
         && users.is_sorted_by(|one, next| one.0 < next.0)
         && users.iter().all(|(_, user)| user.is_some());
@@ -47,7 +46,7 @@ pub(in crate::log) fn write_edits(message: &mut MessageWriter, edits: &[AccessEd
 }
 
 pub(in crate::log) fn read_edits(message: &mut MessageReader<'_>) -> Decoded<Vec<AccessEdit>> {
-    repeated(message, 1, |message| {
+    message.repeated(1, |message| {
         let added = message.message(1, read_rule)?;
         let deleted = message.message(2, read_rule)?;
         match (added, deleted, message.message(3, read_user)?) {
@@ -65,26 +64,24 @@ fn write_rules<'a>(
     field: u8,
     rules: impl IntoIterator<Item = &'a AclRule>,
 ) {
-    for rule in rules {
-        message.message(field, |message| {
-            message.number(1, rule.resource as u64);
-            message.number(2, rule.pattern as u64);
-            message.bytes(3, rule.name.as_bytes());
-            message.bytes(4, rule.principal.as_bytes());
-            message.bytes(5, rule.host.as_bytes());
-            message.number(6, rule.operation as u64);
-            message.number(7, rule.permission as u64);
-        });
-    }
+    message.repeated(field, rules, |message, rule| {
+        message.number(1, rule.resource as u64);
+        message.number(2, rule.pattern as u64);
+        message.bytes(3, rule.name.as_bytes());
+        message.bytes(4, rule.principal.as_bytes());
+        message.bytes(5, rule.host.as_bytes());
+        message.number(6, rule.operation as u64);
+        message.number(7, rule.permission as u64);
+    });
 }
 
 fn read_rule(message: &mut MessageReader<'_>) -> Decoded<AclRule> {
     Ok(AclRule {
         resource: read_enum(message, 1, ResourceType::from_number)?.ok_or(MALFORMED)?,
         pattern: read_enum(message, 2, PatternType::from_number)?.ok_or(MALFORMED)?,
-        name: text(message, 3)?.to_owned(),
-        principal: text(message, 4)?.to_owned(),
-        host: text(message, 5)?.to_owned(),
+        name: message.text(3)?.to_owned(),
+        principal: message.text(4)?.to_owned(),
+        host: message.text(5)?.to_owned(),
         operation: read_enum(message, 6, Operation::from_number)?.ok_or(MALFORMED)?,
         permission: read_enum(message, 7, Permission::from_number)?.ok_or(MALFORMED)?,
     })
@@ -115,7 +112,7 @@ fn write_user(message: &mut MessageWriter, name: &str, user: Option<&StoredUser>
 
 /// Reads a user's name, and the user unless it is removed.
 fn read_user(message: &mut MessageReader<'_>) -> Decoded<(String, Option<StoredUser>)> {
-    let name = text(message, 1)?.to_owned();
+    let name = message.text(1)?.to_owned();
     let id = read_id(message, 2)?;
     let sha256 = read_credential(message, 3, ScramMechanism::Sha256)?;
     let sha512 = read_credential(message, 4, ScramMechanism::Sha512)?;
@@ -175,9 +172,9 @@ impl AccessChange {
     pub(crate) fn decode(bytes: &[u8]) -> Option<AccessChange> {
         let kinds = MessageReader::new(bytes).read_all(|message| {
             Ok([
-                AccessChange::AddRules(repeated(message, 1, read_rule)?),
-                AccessChange::DeleteRules(repeated(message, 2, read_filter)?),
-                AccessChange::AlterUsers(repeated(message, 3, read_user_change)?),
+                AccessChange::AddRules(message.repeated(1, read_rule)?),
+                AccessChange::DeleteRules(message.repeated(2, read_filter)?),
+                AccessChange::AlterUsers(message.repeated(3, read_user_change)?),
             ])
         });
         let mut changes = kinds.ok()?.into_iter().filter(|change| change.n_entries() > 0);
@@ -219,19 +216,17 @@ fn optional_text(message: &mut MessageReader<'_>, field: u8) -> Decoded<Option<S
 fn write_user_change(message: &mut MessageWriter, change: &UserChange) {
     message.bytes(1, change.name.as_bytes());
     message.bytes(2, &change.new_id.0);
-    for (mechanism, credential) in &change.credentials {
-        message.message(3, |message| {
-            message.number(1, *mechanism as u64);
-            write_credential(message, 2, credential.as_ref());
-        });
-    }
+    message.repeated(3, &change.credentials, |message, (mechanism, credential)| {
+        message.number(1, *mechanism as u64);
+        write_credential(message, 2, credential.as_ref());
+    });
 }
 
 fn read_user_change(message: &mut MessageReader<'_>) -> Decoded<UserChange> {
     Ok(UserChange {
-        name: text(message, 1)?.to_owned(),
+        name: message.text(1)?.to_owned(),
         new_id: read_id(message, 2)?.ok_or(MALFORMED)?,
-        credentials: repeated(message, 3, |message| {
+        credentials: message.repeated(3, |message| {
             let mechanism = read_enum(message, 1, ScramMechanism::from_number)?.ok_or(MALFORMED)?;
             Ok((mechanism, read_credential(message, 2, mechanism)?))
         })?,
@@ -256,7 +251,7 @@ impl AccessOutcome {
         let outcome = MessageReader::new(bytes).read_all(|message| match message.number(1)? {
             0 => match optional_text(message, 2)? {
                 Some(reason) => Ok(AccessOutcome::Rejected(reason)),
-                None => repeated(message, 3, read_rule).map(AccessOutcome::Deleted),
+                None => message.repeated(3, read_rule).map(AccessOutcome::Deleted),
             },
             1 => Ok(AccessOutcome::Unchanged),
             2 => Ok(AccessOutcome::Changed),

@@ -4,7 +4,7 @@
 use std::iter;
 use std::sync::Arc;
 
-use super::fields::{read_name, repeated, text};
+use super::read_name;
 use crate::log::catalog::cursor::Cursor;
 use crate::log::catalog::state::Catalog;
 use crate::log::catalog::transaction::{
@@ -34,7 +34,7 @@ pub(in crate::log::catalog) fn read_states(
     field: u8,
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
-    let states = repeated(message, field, read_state)?;
+    let states = message.repeated(field, read_state)?;
     if !states.is_sorted_by(|one, next| one.0 < next.0) {
         return Err(MALFORMED);
     }
@@ -64,7 +64,7 @@ pub(in crate::log) fn write_state(
 }
 
 pub(in crate::log) fn read_state(message: &mut MessageReader<'_>) -> Result<IdState, DecodeError> {
-    let id = text(message, 1)?.to_owned();
+    let id = message.text(1)?.to_owned();
     TransactionChange::check_id(&id).map_err(|_| MALFORMED)?;
     let Some(producer) = message.message(2, read_producer)? else { return Ok((id, None)) };
     let state = TransactionState {
@@ -90,37 +90,33 @@ fn read_producer(message: &mut MessageReader<'_>) -> Result<ProducerEpoch, Decod
 
 fn write_open(message: &mut MessageWriter, open: &OpenTransaction) {
     message.fixed_64(1, open.started_us);
-    for (name, (id, number)) in &open.logs {
-        message.message(2, |message| {
-            message.fixed_64(1, id.0);
-            message.bytes(2, name.as_str().as_bytes());
-            message.number(3, *number);
-        });
-    }
-    for ((group, log), cursor) in &open.cursors {
-        message.message(3, |message| {
-            message.fixed_64(1, cursor.id.0);
-            message.bytes(2, log.as_str().as_bytes());
-            message.bytes(3, group.as_bytes());
-            message.number(4, cursor.offset.0);
-            message.bytes(5, cursor.note.as_bytes());
-        });
-    }
+    message.repeated(2, &open.logs, |message, (name, (id, number))| {
+        message.fixed_64(1, id.0);
+        message.bytes(2, name.as_str().as_bytes());
+        message.number(3, *number);
+    });
+    message.repeated(3, &open.cursors, |message, ((group, log), cursor)| {
+        message.fixed_64(1, cursor.id.0);
+        message.bytes(2, log.as_str().as_bytes());
+        message.bytes(3, group.as_bytes());
+        message.number(4, cursor.offset.0);
+        message.bytes(5, cursor.note.as_bytes());
+    });
 }
 
 fn read_open(message: &mut MessageReader<'_>) -> Result<OpenTransaction, DecodeError> {
     let started_us = message.fixed_64(1)?;
-    let logs = repeated(message, 2, |message| {
+    let logs = message.repeated(2, |message| {
         let id = LogId(message.fixed_64(1)?);
         Ok((read_name(message)?, (id, message.number(3)?)))
     })?;
-    let cursors = repeated(message, 3, |message| {
+    let cursors = message.repeated(3, |message| {
         let id = LogId(message.fixed_64(1)?);
         let log = read_name(message)?;
-        let group = text(message, 3)?.to_owned();
+        let group = message.text(3)?.to_owned();
         Cursor::check_name(&group).map_err(|_| MALFORMED)?;
         let offset = Offset(message.number(4)?);
-        Ok(((group, log), PendingCursor { id, offset, note: text(message, 5)?.to_owned() }))
+        Ok(((group, log), PendingCursor { id, offset, note: message.text(5)?.to_owned() }))
     })?;
     if !logs.is_sorted_by(|one, next| one.0 < next.0)
         || !cursors.is_sorted_by(|one, next| one.0 < next.0)

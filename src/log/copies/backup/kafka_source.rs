@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
+use crate::log::format::message::{DecodeError, MessageReader};
 use crate::log::types::{LogError, LogId, Offset};
 
 /// The content of the file `kafka-source`.
@@ -35,28 +34,21 @@ impl KafkaSource {
     pub(super) fn encode(&self) -> Result<Vec<u8>, LogError> {
         item::encode(FileKind::KafkaSource, |message| {
             message.bytes(3, self.cluster_id.as_bytes());
-            for (id, progress) in &self.logs {
-                message.message(4, |message| {
-                    message.fixed_64(1, id.0);
-                    message.number(2, progress.max_end.0);
-                    message.fixed_64(3, progress.complete_us);
-                    message.number(4, progress.has_reached_end.into());
-                    message.optional_number(5, progress.expires_us);
-                });
-            }
+            message.repeated(4, &self.logs, |message, (id, progress)| {
+                message.fixed_64(1, id.0);
+                message.number(2, progress.max_end.0);
+                message.fixed_64(3, progress.complete_us);
+                message.number(4, progress.has_reached_end.into());
+                message.optional_number(5, progress.expires_us);
+            });
         })
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Result<KafkaSource, DecodeError> {
-        let Some((message, [])) = item::split(bytes) else {
-            return Err(DecodeError::Damage("its checksum is wrong"));
-        };
-        item::decode(FileKind::KafkaSource, message, |message| {
-            let cluster_id = str::from_utf8(message.bytes(3)?.ok_or(MALFORMED)?);
-            let cluster_id = cluster_id.map_err(|_| MALFORMED)?.to_owned();
+        item::decode_single(FileKind::KafkaSource, bytes, |message| {
             Ok(KafkaSource {
-                cluster_id,
-                logs: repeated(message, 4, read_log)?.into_iter().collect(),
+                cluster_id: message.text(3)?.to_owned(),
+                logs: message.repeated(4, read_log)?.into_iter().collect(),
             })
         })
     }

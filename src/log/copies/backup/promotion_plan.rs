@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::log::catalog::LogsFolder;
-use crate::log::catalog::codec::repeated;
 use crate::log::directory::catalog_reader::CatalogReader;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
@@ -47,23 +46,18 @@ impl PlannedLog {
 impl PromotionPlan {
     pub(in crate::log) fn encode(&self) -> Result<Vec<u8>, LogError> {
         item::encode(FileKind::Promoted, |message| {
-            for log in &self.logs {
-                message.message(3, |message| {
-                    message.bytes(1, log.name.as_str().as_bytes());
-                    message.fixed_64(2, log.id.0);
-                    message.number(3, log.copied_to.0);
-                    message.number(4, log.n_skipped());
-                });
-            }
+            message.repeated(3, &self.logs, |message, log| {
+                message.bytes(1, log.name.as_str().as_bytes());
+                message.fixed_64(2, log.id.0);
+                message.number(3, log.copied_to.0);
+                message.number(4, log.n_skipped());
+            });
         })
     }
 
     pub(in crate::log) fn decode(bytes: &[u8]) -> Result<PromotionPlan, DecodeError> {
-        let Some((message, [])) = item::split(bytes) else {
-            return Err(DecodeError::Damage("its checksum is wrong"));
-        };
-        item::decode(FileKind::Promoted, message, |message| {
-            Ok(PromotionPlan { logs: repeated(message, 3, read_planned_log)? })
+        item::decode_single(FileKind::Promoted, bytes, |message| {
+            Ok(PromotionPlan { logs: message.repeated(3, read_planned_log)? })
         })
     }
 
@@ -74,8 +68,7 @@ impl PromotionPlan {
 }
 
 fn read_planned_log(message: &mut MessageReader<'_>) -> Result<PlannedLog, DecodeError> {
-    let name = str::from_utf8(message.bytes(1)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)?;
-    let name = LogName::new(name).map_err(|_| MALFORMED)?;
+    let name = LogName::new(message.text(1)?).map_err(|_| MALFORMED)?;
     let id = LogId(message.fixed_64(2)?);
     let copied_to = message.number(3)?;
     let next_offset = copied_to.checked_add(message.number(4)?).ok_or(MALFORMED)?;

@@ -6,7 +6,6 @@ use std::ops::Range;
 use super::key::ObjectKey;
 use super::pack_info::PackInfo;
 use crate::log::catalog::ObjectId;
-use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED};
 use crate::log::types::{LogError, LogId};
@@ -31,12 +30,10 @@ impl Increment {
     pub(crate) fn encode(&self, id: ObjectId) -> Result<Vec<u8>, LogError> {
         let mut bytes = item::encode(FileKind::Increment, |message| {
             message.message(3, |message| id.write(message));
-            for (log, info, _) in &self.packs {
-                message.message(4, |message| {
-                    message.fixed_64(1, log.0);
-                    info.write(message);
-                });
-            }
+            message.repeated(4, &self.packs, |message, (log, info, _)| {
+                message.fixed_64(1, log.0);
+                info.write(message);
+            });
         })?;
         self.packs.iter().for_each(|(_, _, pack)| bytes.extend_from_slice(pack));
         Ok(bytes)
@@ -72,7 +69,7 @@ fn read_contents(id: ObjectId, message: &[u8]) -> Result<Vec<(LogId, PackInfo)>,
         if message.message(3, ObjectId::read)? != Some(id) {
             return Err(DecodeError::Damage("it is another increment under this name"));
         }
-        repeated(message, 4, |message| Ok((LogId(message.fixed_64(1)?), PackInfo::read(message)?)))
+        message.repeated(4, |message| Ok((LogId(message.fixed_64(1)?), PackInfo::read(message)?)))
     })
 }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::key::ObjectKey;
 use super::pack_info::{PackInfo, StoredPack};
-use crate::log::catalog::codec::{self, repeated};
+use crate::log::catalog::codec;
 use crate::log::catalog::{Catalog, LogEntry, ObjectId};
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
@@ -115,12 +115,10 @@ impl BucketCopy {
     fn write(&self, message: &mut MessageWriter) {
         message.number(1, self.start.0);
         message.number(2, self.end.0);
-        for pack in &self.packs {
-            message.message(3, |message| {
-                pack.id.write(message);
-                pack.info.write(message);
-            });
-        }
+        message.repeated(3, &self.packs, |message, pack| {
+            pack.id.write(message);
+            pack.info.write(message);
+        });
         if let Some(Unpacked { cycle, since_us }) = self.unpacked {
             message.message(4, |message| {
                 message.number(1, cycle);
@@ -136,7 +134,7 @@ impl BucketCopy {
         let copy = BucketCopy {
             start: Offset(message.number(1)?),
             end: Offset(message.number(2)?),
-            packs: repeated(message, 3, |it| {
+            packs: message.repeated(3, |it| {
                 Ok(StoredPack { id: ObjectId::read(it)?, info: PackInfo::read(it)? })
             })?,
             unpacked: message
@@ -208,12 +206,10 @@ impl Manifest {
             message.message(3, |message| self.id.write(message));
             message.number(4, self.logs.len() as u64);
             message.optional_number(5, self.catalog.as_ref().map(|_| self.cut_us));
-            for increment in &self.increments {
-                message.message(6, |message| {
-                    increment.id.write(message);
-                    message.number(3, increment.n_bytes);
-                });
-            }
+            message.repeated(6, &self.increments, |message, increment| {
+                increment.id.write(message);
+                message.number(3, increment.n_bytes);
+            });
         })?;
         if let Some(catalog) = &self.catalog {
             bytes.extend(codec::encode(catalog)?);
@@ -259,7 +255,7 @@ fn decode(mut bytes: &[u8]) -> Result<Manifest, DecodeError> {
                 id,
                 message.number(4)?,
                 message.optional_number(5)?,
-                repeated(message, 6, increment)?,
+                message.repeated(6, increment)?,
             ))
         })?;
     let catalog = cut_us.map(|_| codec::decode(next_item()?)).transpose()?.map(Arc::new);

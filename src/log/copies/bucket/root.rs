@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use super::key::ObjectKey;
 use crate::log::catalog::ObjectId;
-use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::types::LogError;
@@ -216,13 +215,10 @@ fn surplus_of(saved: &[Committed]) -> Vec<ObjectId> {
 }
 
 fn decode(bytes: &[u8]) -> Result<Root, DecodeError> {
-    let Some((message, [])) = item::split(bytes) else {
-        return Err(DecodeError::Damage("its checksum is wrong"));
-    };
-    let root = item::decode(FileKind::Root, message, |message| {
+    let root = item::decode_single(FileKind::Root, bytes, |message| {
         Ok(Root {
             current: message.message(3, read)?.ok_or(MALFORMED)?,
-            saved: repeated(message, 4, read)?,
+            saved: message.repeated(4, read)?,
         })
     })?;
     let is_valid = root.current.id.cycle < u64::MAX

@@ -5,7 +5,6 @@
 
 use super::batch::{BatchContent, ProducerBatch};
 use super::table::ProducerTable;
-use crate::log::catalog::codec::repeated;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader};
 use crate::log::format::producer::ProducerStamp;
@@ -33,27 +32,24 @@ impl SavedTable {
             message.number(3, self.end.0);
             message.optional_number(4, self.tag);
             message.number(5, self.horizon.0);
-            for batch in &self.batches {
-                message.message(6, |message| {
-                    message.bytes(1, &batch.stamp.to_field());
-                    message.number(2, batch.stamp.sequence.into());
-                    message.number(3, batch.first_offset.0);
-                    message.number(4, batch.content.n_records.into());
-                    message.number(5, batch.content.checksum.into());
-                });
-            }
+            message.repeated(6, &self.batches, |message, batch| {
+                message.bytes(1, &batch.stamp.to_field());
+                message.number(2, batch.stamp.sequence.into());
+                message.number(3, batch.first_offset.0);
+                message.number(4, batch.content.n_records.into());
+                message.number(5, batch.content.checksum.into());
+            });
         })
     }
 
     /// `None` if the bytes are damaged, or of a newer version.
     pub(in crate::log) fn decode(bytes: &[u8]) -> Option<SavedTable> {
-        let (message, []) = item::split(bytes)? else { return None };
-        let saved = item::decode(FileKind::Producers, message, |message| {
+        let saved = item::decode_single(FileKind::Producers, bytes, |message| {
             Ok(SavedTable {
                 end: Offset(message.number(3)?),
                 tag: message.optional_number(4)?,
                 horizon: Offset(message.number(5)?),
-                batches: repeated(message, 6, read_batch)?,
+                batches: message.repeated(6, read_batch)?,
             })
         });
         saved.ok().filter(SavedTable::is_ordered)

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::log::catalog::codec::{self, repeated, transactions};
+use crate::log::catalog::codec::{self, transactions};
 use crate::log::catalog::{
     Baselines, BucketState, Catalog, Definition, Edit, Eviction, Extent, LogEntry, LogSettings,
     StoredFeature, access,
@@ -109,7 +109,7 @@ impl<'a> Round<'a> {
         MessageReader::new(bytes).read_all(|message| {
             let id = message.fixed_64(1)?;
             let after = message.fixed_64(2)?;
-            let commands = repeated(message, 3, |message| {
+            let commands = message.repeated(3, |message| {
                 Ok((LogId(message.fixed_64(1)?), Command::read(message)?))
             })?;
             Ok(Round { id, after, commands })
@@ -152,7 +152,7 @@ impl<'a> Command<'a> {
                 message.message(10, |it| codec::write_definition(it, definition))
             }
             Command::Stage(log) => message.message(18, |it| codec::write_log(it, log)),
-            Command::Replace(logs) => message.message(23, |it| codec::write_entries(it, logs)),
+            Command::Replace(logs) => message.message(23, |it| codec::write_logs(it, logs)),
             Command::AppendPack(head, frames) => message.message(20, |message| {
                 head.write(message);
                 message.bytes(6, frames);

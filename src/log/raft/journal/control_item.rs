@@ -1,9 +1,9 @@
 //! The items of the journal, and their fields.
 
 use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MessageReader, MessageWriter};
+use crate::log::format::message::{DecodeError, MessageReader, MessageWriter, read_id, write_id};
 use crate::log::raft::types::{Boundary, Control, ControlEntry};
-use crate::log::types::{EntryId, LogError, Offset};
+use crate::log::types::{LogError, Offset};
 
 /// One change to the journal's state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,11 +29,7 @@ impl ControlItem {
             ControlItem::Start { snapshot, wipe } => {
                 message.message(START, |message| write_start(message, snapshot, *wipe));
             }
-            ControlItem::Entries(entries) => {
-                for entry in entries {
-                    message.message(ENTRY, |message| write_entry(message, entry));
-                }
-            }
+            ControlItem::Entries(entries) => message.repeated(ENTRY, entries, write_entry),
             ControlItem::Cut { after } => {
                 message.message(CUT, |message| message.optional_number(1, *after));
             }
@@ -44,10 +40,7 @@ impl ControlItem {
     pub(super) fn decode(message: &[u8]) -> Result<ControlItem, DecodeError> {
         let fields = item::decode(FileKind::Control, message, |message| {
             let start = message.message(START, read_start)?;
-            let mut entries = Vec::new();
-            while let Some(entry) = message.message(ENTRY, read_entry)? {
-                entries.push(entry);
-            }
+            let entries = message.repeated(ENTRY, read_entry)?;
             let cut = message.message(CUT, |message| message.optional_number(1))?;
             Ok((start, entries, cut, message.flag(DONE)?))
         })?;
@@ -122,13 +115,4 @@ fn read_entry(message: &mut MessageReader<'_>) -> Result<ControlEntry, DecodeErr
         _ => return Err(DecodeError::Damage("it has an entry that says several things")),
     };
     Ok(ControlEntry { id, next_offset, control })
-}
-
-fn write_id(message: &mut MessageWriter, id: EntryId) {
-    message.number(1, id.index);
-    message.number(2, id.term);
-}
-
-fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, DecodeError> {
-    Ok(EntryId { index: message.number(1)?, term: message.number(2)? })
 }
