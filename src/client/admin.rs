@@ -4,8 +4,6 @@ use std::time::Duration;
 
 use tonic::{Response, Status};
 
-use super::attempt::AttemptFailure;
-use super::backoff::Backoff;
 use super::connection::Connection;
 use super::{Client, ClientError, Refusal};
 use crate::error::StableCode;
@@ -41,11 +39,8 @@ impl Client {
             let request = request.clone();
             async move { connection.logs.create_log(request).await }
         };
-        let Some(created) = self
-            .unbound()
-            .change(call, |refusal| refusal.stable_code() == StableCode::LogExists)
-            .await?
-        else {
+        let is_taken = |refusal: &Refusal| refusal.stable_code() == StableCode::LogExists;
+        let Some(created) = self.unbound().change(call, is_taken).await? else {
             let log = self.describe_log(name).await?;
             if !is_as_created(&log, settings) {
                 let found = format!("log `{name}` exists, with records or other settings");
@@ -106,22 +101,31 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
     pub(crate) async fn list_logs(&self) -> Result<Vec<LogSummary>, ClientError> {
+        let call = |mut connection: Connection, after: String| async move {
+            connection.logs.list_logs(v1::ListLogsRequest { after, ..Default::default() }).await
+        };
+        let pages = self.all_pages(call, |page| page.next_after.clone()).await?;
+        pages.into_iter().flat_map(|page| page.logs).map(|log| self.summary(log)).collect()
+    }
+
+    /// Reads a list to its end. `call` requests the page after a name, and `next_after` finds the next such name.
+    async fn all_pages<P, F: Future<Output = Result<Response<P>, Status>>>(
+        &self,
+        call: impl Fn(Connection, String) -> F,
+        next_after: impl Fn(&P) -> String,
+    ) -> Result<Vec<P>, ClientError> {
         let client = self.unbound();
-        let mut logs = Vec::new();
+        let mut pages = Vec::new();
         let mut after = String::new();
         loop {
-            let call = |mut connection: Connection| {
-                let request = v1::ListLogsRequest { after: after.clone(), ..Default::default() };
-                async move { connection.logs.list_logs(request).await }
-            };
+            let call = |connection: Connection| call(connection, after.clone());
             let page = client.call_with_retries(call).await?;
-            for log in page.logs {
-                logs.push(self.summary(log)?);
+            let next = next_after(&page);
+            pages.push(page);
+            if next <= after {
+                return Ok(pages);
             }
-            if page.next_after <= after {
-                return Ok(logs);
-            }
-            after = page.next_after;
+            after = next;
         }
     }
 
@@ -147,9 +151,7 @@ impl Client {
     }
 
     pub(super) fn summary(&self, log: v1::LogSummary) -> Result<LogSummary, ClientError> {
-        log.parse().ok_or_else(|| {
-            self.error(AttemptFailure::Protocol("a log has no valid name or id".to_owned()))
-        })
+        log.parse().ok_or_else(|| self.unexpected("a log has no valid name or id"))
     }
 }
 
@@ -181,11 +183,8 @@ impl Client {
             };
             connection.logs.create_topic(request).await
         };
-        if let Some(created) = self
-            .unbound()
-            .change(call, |refusal| refusal.stable_code() == StableCode::TopicExists)
-            .await?
-        {
+        let is_taken = |refusal: &Refusal| refusal.stable_code() == StableCode::TopicExists;
+        if let Some(created) = self.unbound().change(call, is_taken).await? {
             return self.topic_summary(created);
         }
         let topic = self.describe_topic(name).await?;
@@ -276,23 +275,11 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
     pub async fn list_topics(&self) -> Result<Vec<TopicSummary>, ClientError> {
-        let client = self.unbound();
-        let mut topics = Vec::new();
-        let mut after = String::new();
-        loop {
-            let call = |mut connection: Connection| {
-                let request = v1::ListTopicsRequest { after: after.clone(), limit: 0 };
-                async move { connection.logs.list_topics(request).await }
-            };
-            let page = client.call_with_retries(call).await?;
-            for topic in page.topics {
-                topics.push(self.topic_summary(topic)?);
-            }
-            if page.next_after <= after {
-                return Ok(topics);
-            }
-            after = page.next_after;
-        }
+        let call = |mut connection: Connection, after: String| async move {
+            connection.logs.list_topics(v1::ListTopicsRequest { after, limit: 0 }).await
+        };
+        let pages = self.all_pages(call, |page| page.next_after.clone()).await?;
+        pages.into_iter().flat_map(|page| page.topics).map(|it| self.topic_summary(it)).collect()
     }
 
     /// A client of the topic's first log, whose id stands for the topic.
@@ -312,9 +299,7 @@ impl Client {
     }
 
     fn topic_summary(&self, topic: v1::Topic) -> Result<TopicSummary, ClientError> {
-        topic.parse().ok_or_else(|| {
-            self.error(AttemptFailure::Protocol("a topic has no valid name or logs".to_owned()))
-        })
+        topic.parse().ok_or_else(|| self.unexpected("a topic has no valid name or logs"))
     }
 }
 
@@ -363,7 +348,7 @@ impl Client {
             Some(mut response) => response.cursors.pop().map(Into::into),
             None => self.cursor(&update.name).await?,
         };
-        cursor.ok_or_else(|| self.error(AttemptFailure::Protocol("it has no cursor".to_owned())))
+        cursor.ok_or_else(|| self.unexpected("it has no cursor"))
     }
 
     /// Sets cursors of any logs. Those that fit into one request are set all or none.
@@ -401,9 +386,8 @@ impl Client {
                 v1::DeleteCursorRequest { log, log_id, cursor: name.to_owned(), expected_offset };
             connection.logs.delete_cursor(request).await
         };
-        self.change(call, |refusal| refusal.stable_code() == StableCode::NoSuchCursor)
-            .await
-            .map(drop)
+        let is_gone = |refusal: &Refusal| refusal.stable_code() == StableCode::NoSuchCursor;
+        self.change(call, is_gone).await.map(drop)
     }
 }
 
@@ -437,21 +421,11 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with `catalog_damaged`; or no response in time.
     pub(crate) async fn list_groups(&self) -> Result<Vec<GroupSummary>, ClientError> {
-        let client = self.unbound();
-        let mut groups = Vec::new();
-        let mut after = String::new();
-        loop {
-            let call = |mut connection: Connection| {
-                let request = v1::ListGroupsRequest { after: after.clone(), limit: 0 };
-                async move { connection.logs.list_groups(request).await }
-            };
-            let page = client.call_with_retries(call).await?;
-            groups.extend(page.groups.into_iter().map(GroupSummary::from));
-            if page.next_after <= after {
-                return Ok(groups);
-            }
-            after = page.next_after;
-        }
+        let call = |mut connection: Connection, after: String| async move {
+            connection.logs.list_groups(v1::ListGroupsRequest { after, limit: 0 }).await
+        };
+        let pages = self.all_pages(call, |page| page.next_after.clone()).await?;
+        Ok(pages.into_iter().flat_map(|page| page.groups).map(GroupSummary::from).collect())
     }
 
     /// Describes a consumer group, with its members and its lag in each partition.
@@ -511,10 +485,8 @@ impl Client {
             let request = v1::DeleteGroupRequest { group: name.to_owned(), force };
             connection.logs.delete_group(request).await
         };
-        self.unbound()
-            .change(call, |refusal| refusal.stable_code() == StableCode::NoSuchGroup)
-            .await
-            .map(drop)
+        let is_gone = |refusal: &Refusal| refusal.stable_code() == StableCode::NoSuchGroup;
+        self.unbound().change(call, is_gone).await.map(drop)
     }
 
     /// Deletes a group's offsets in one topic, atomically. Its members may go on consuming other topics. With `force`,
@@ -548,24 +520,14 @@ impl Client {
         &self,
         all: bool,
     ) -> Result<Vec<TransactionSummary>, ClientError> {
-        let client = self.unbound();
-        let invalid = || self.error(AttemptFailure::Protocol("a log has no valid name".to_owned()));
-        let mut transactions = Vec::new();
-        let mut after = String::new();
-        loop {
-            let call = |mut connection: Connection| {
-                let request = v1::ListTransactionsRequest { after: after.clone(), limit: 0, all };
-                async move { connection.logs.list_transactions(request).await }
-            };
-            let page = client.call_with_retries(call).await?;
-            for transaction in page.transactions {
-                transactions.push(transaction.parse().ok_or_else(invalid)?);
-            }
-            if page.next_after <= after {
-                return Ok(transactions);
-            }
-            after = page.next_after;
-        }
+        let call = |mut connection: Connection, after: String| async move {
+            let request = v1::ListTransactionsRequest { after, limit: 0, all };
+            connection.logs.list_transactions(request).await
+        };
+        let pages = self.all_pages(call, |page| page.next_after.clone()).await?;
+        let listed = pages.into_iter().flat_map(|page| page.transactions);
+        let parsed: Option<Vec<_>> = listed.map(v1::TransactionSummary::parse).collect();
+        parsed.ok_or_else(|| self.unexpected("a log has no valid name"))
     }
 
     /// Aborts the open transaction of an id, and fences its producer. After a lost response it isn't retried, since
@@ -617,7 +579,7 @@ impl Client {
             connection.logs.begin_restore(request.clone()).await
         };
         let begun = self.unbound().call_with_retries(call).await?;
-        let invalid = || self.error(AttemptFailure::Protocol("a log has no valid id".to_owned()));
+        let invalid = || self.unexpected("a log has no valid id");
         for (number, log) in logs.iter_mut().enumerate() {
             log.entry.id =
                 begun.log_ids.get(number).and_then(|id| LogId::parse(id)).ok_or_else(invalid)?;
@@ -762,14 +724,7 @@ impl Client {
             let request = request.clone();
             async move { connection.cluster_calls.change_cluster(request).await }
         };
-        let mut backoff = Backoff::new(&self.shared.config.retry);
-        loop {
-            match self.attempt(call).await {
-                Ok(_) => return Ok(()),
-                // Changes aren't idempotent, so one that may have taken effect isn't retried.
-                Err(failed) if failed.is_indeterminate() => return Err(self.error(failed)),
-                Err(failed) => self.back_off(&mut backoff, failed).await?,
-            }
-        }
+        // Changes aren't idempotent, so one that may have taken effect isn't retried.
+        self.change_once(call).await.map(drop)
     }
 }

@@ -140,8 +140,7 @@ impl Client {
         let request = v1::ConsumeRequest { offset: offset.0 };
         let call = |connection: Connection| connection.consume(request);
         let response = self.call_with_retries(call).await?;
-        let no_record = || self.error(AttemptFailure::Protocol("it has no record".to_owned()));
-        Ok(Record::from(response.record.ok_or_else(no_record)?))
+        Ok(Record::from(response.record.ok_or_else(|| self.unexpected("it has no record"))?))
     }
 
     /// Returns the status of the log, and for each of `timestamps_us` (Unix microseconds) the first offset at or after
@@ -158,8 +157,7 @@ impl Client {
         };
         let response = self.call_with_retries(call).await?;
         if response.offsets_at.len() != timestamps_us.len() {
-            let reason = "it doesn't have an offset for each time".to_owned();
-            return Err(self.error(AttemptFailure::Protocol(reason)));
+            return Err(self.unexpected("it doesn't have an offset for each time"));
         }
         Ok(LogStatus::from(response))
     }
@@ -341,6 +339,11 @@ impl Client {
 
     pub(super) fn error(&self, failed: AttemptFailure) -> ClientError {
         failed.into_error(self.address())
+    }
+
+    /// The error for a response that breaks the protocol.
+    pub(super) fn unexpected(&self, reason: impl Into<String>) -> ClientError {
+        self.error(AttemptFailure::Protocol(reason.into()))
     }
 }
 

@@ -20,7 +20,7 @@ use crate::log::{
     LogSettings, LogSummary, Numbers, RecordRef, TransactionChange, TransactionOutcome,
 };
 use crate::records::filter::RecordFilter;
-use crate::service::{Chunk, Header, Missing, Offset, Record};
+use crate::service::{Chunk, Missing, Offset, Record};
 use crate::wire::v1;
 
 /// The range of a stream of records, and the size of its chunks.
@@ -71,26 +71,21 @@ impl Client {
     /// Reads the records from `from` on, chunk by chunk. The first request is sent when the first chunk is asked for.
     #[must_use]
     pub fn records(&self, from: Offset, options: RecordsOptions) -> Records {
-        Records::new(self.clone(), from, options)
-    }
-}
-
-impl Records {
-    fn new(client: Client, from: Offset, options: RecordsOptions) -> Records {
-        let backoff = Backoff::new(&client.shared.config.retry);
         Records {
-            client,
+            client: self.clone(),
             position: from,
             last_record: None,
             options,
             filter: None,
             frames: None,
             stream: None,
-            backoff,
+            backoff: Backoff::new(&self.shared.config.retry),
             is_done: false,
         }
     }
+}
 
+impl Records {
     /// Returns only the records that match; the server does the search. A chunk then may have no records, and only
     /// report progress in [`Chunk::next`].
     #[must_use]
@@ -319,8 +314,7 @@ impl Records {
     /// Ends the stream, because the server has sent records that are malformed or out of order.
     fn out_of_order(&mut self) -> ClientError {
         self.is_done = true;
-        let reason = format!("records out of order after offset {}", self.position);
-        self.client.error(AttemptFailure::Protocol(reason))
+        self.client.unexpected(format!("records out of order after offset {}", self.position))
     }
 }
 
@@ -329,12 +323,11 @@ fn request(
     options: &RecordsOptions,
     filter: Option<&RecordFilter>,
 ) -> v1::ConsumeBatchRequest {
-    let header = |Header { name, value }| v1::Header { name, value: value.into() };
     let filter = filter.cloned().map(
         |RecordFilter { key, headers, grep, inverted_grep, span, needs_schema_id, .. }| {
             v1::Filter {
                 key: key.map(Into::into),
-                headers: headers.into_iter().map(header).collect(),
+                headers: headers.into_iter().map(Into::into).collect(),
                 grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
                 inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
                 since_us: span.since_us,
@@ -513,32 +506,24 @@ impl Client {
         &self,
         only: Option<&LogName>,
     ) -> Result<CatalogVersion, ClientError> {
-        // A retry begins anew, because the parts have to be of one version.
-        let call = |mut connection: Connection| async move {
-            let only = only.map(ToString::to_string).unwrap_or_default();
-            let request =
-                v1::GetCatalogRequest { only, with_transactional_ids: true, ..Default::default() };
-            let mut stream = connection.logs.get_catalog(request).await?.into_inner();
-
-            let mut logs: Vec<v1::CatalogPart> = Vec::new();
-            let mut pages = Vec::new();
-            while let Some(part) = stream.message().await? {
-                if let Some(page) = part.transactional_ids {
-                    pages.push(page);
-                    continue;
-                }
-                match logs.last_mut() {
-                    // A part without a name continues the cursors of the log before it.
-                    Some(log) if part.log.is_empty() => log.cursors.extend(part.cursors),
-                    _ => logs.push(part),
-                }
+        let only = only.map(ToString::to_string).unwrap_or_default();
+        let request =
+            v1::GetCatalogRequest { only, with_transactional_ids: true, ..Default::default() };
+        let mut logs: Vec<v1::CatalogPart> = Vec::new();
+        let mut pages = Vec::new();
+        for part in self.catalog_parts(&request).await? {
+            if let Some(page) = part.transactional_ids {
+                pages.push(page);
+                continue;
             }
-            Ok(Response::new((logs, pages)))
-        };
-        let (logs, pages) = self.unbound().call_with_retries(call).await?;
+            match logs.last_mut() {
+                // A part without a name continues the cursors of the log before it.
+                Some(log) if part.log.is_empty() => log.cursors.extend(part.cursors),
+                _ => logs.push(part),
+            }
+        }
 
-        let invalid =
-            |what: &str| self.error(AttemptFailure::Protocol(format!("it has an invalid {what}")));
+        let invalid = |what: &str| self.unexpected(format!("it has an invalid {what}"));
         let mut baselines: Option<Baselines> = None;
         for bytes in logs.iter().filter_map(|log| log.baselines.as_ref()) {
             let of_log = Baselines::decode(bytes).ok_or_else(|| invalid("baseline"))?;
@@ -566,39 +551,38 @@ impl Client {
     /// The logs that the caller may consume, without their offsets. Unlike [`Client::list_logs`], this also works if
     /// the server has lost the file of its catalog.
     pub(crate) async fn list_logs_from_memory(&self) -> Result<Vec<LogSummary>, ClientError> {
-        let call = |mut connection: Connection| async move {
-            let request = v1::GetCatalogRequest { with_summaries: true, ..Default::default() };
-            let mut stream = connection.logs.get_catalog(request).await?.into_inner();
-            let mut logs = Vec::new();
-            while let Some(part) = stream.message().await? {
-                logs.extend(part.summary);
-            }
-            Ok(Response::new(logs))
-        };
-        let logs: Vec<v1::LogSummary> = self.unbound().call_with_retries(call).await?;
-        logs.into_iter().map(|log| self.summary(log)).collect()
+        let request = v1::GetCatalogRequest { with_summaries: true, ..Default::default() };
+        let parts = self.catalog_parts(&request).await?;
+        parts.into_iter().filter_map(|part| part.summary).map(|log| self.summary(log)).collect()
     }
 
     /// Returns the `ids` of the logs that the server has recorded as deleted by a user.
     pub(crate) async fn deleted_among(&self, ids: &[LogId]) -> Result<Vec<LogId>, ClientError> {
         let mut deleted = Vec::new();
         for ids in ids.chunks(MAX_ASKED_IDS) {
-            let call = |mut connection: Connection| async move {
-                let request = v1::GetCatalogRequest {
-                    deleted_among: ids.iter().map(LogId::to_string).collect(),
-                    ..Default::default()
-                };
-                let mut stream = connection.logs.get_catalog(request).await?.into_inner();
-                let mut found = Vec::new();
-                while let Some(part) = stream.message().await? {
-                    found.extend(part.deleted_log_ids.iter().filter_map(|id| LogId::parse(id)));
-                }
-                Ok(Response::new(found))
-            };
-            let found: Vec<LogId> = self.unbound().call_with_retries(call).await?;
-            deleted.extend(found);
+            let deleted_among = ids.iter().map(LogId::to_string).collect();
+            let request = v1::GetCatalogRequest { deleted_among, ..Default::default() };
+            for part in self.catalog_parts(&request).await? {
+                deleted.extend(part.deleted_log_ids.iter().filter_map(|id| LogId::parse(id)));
+            }
         }
         Ok(deleted)
+    }
+
+    /// Reads all parts of the catalog. A retry begins anew, because the parts have to be of one version.
+    async fn catalog_parts(
+        &self,
+        request: &v1::GetCatalogRequest,
+    ) -> Result<Vec<v1::CatalogPart>, ClientError> {
+        let call = |mut connection: Connection| async move {
+            let mut stream = connection.logs.get_catalog(request.clone()).await?.into_inner();
+            let mut parts = Vec::new();
+            while let Some(part) = stream.message().await? {
+                parts.push(part);
+            }
+            Ok(Response::new(parts))
+        };
+        self.unbound().call_with_retries(call).await
     }
 
     /// The files that the client's log has lost. A node names none.
@@ -631,8 +615,7 @@ impl Client {
             connection.logs.get_outcomes(request).await
         };
         let response = self.call_with_retries(call).await?;
-        let invalid =
-            || self.error(AttemptFailure::Protocol("its outcomes are invalid".to_owned()));
+        let invalid = || self.unexpected("its outcomes are invalid");
         SourceOutcomes::decode(&response.outcomes, log, end).ok_or_else(invalid)
     }
 }
