@@ -71,7 +71,7 @@ pub(crate) use group_status::{
 };
 pub use group_status::{GroupReset, GroupStatus, ResetOptions, ResetTo};
 pub(crate) use hold::{DEFAULT_HOLD_BYTES, counted_for_hold, held_before};
-pub(super) use outcome_watch::{EvictionWatch, OutcomeWatch, SharedCatalog};
+pub(super) use outcome_watch::{EvictionWatch, OutcomeWatch};
 pub(crate) use release::Release;
 pub(crate) use removal::{RemovalFacts, RemovalKind, RemovalPlan};
 pub use settings::LogSettings;

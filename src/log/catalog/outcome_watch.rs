@@ -11,11 +11,9 @@ use std::sync::Arc;
 
 use super::bucket::Eviction;
 use super::cached::{Cached, read_cached};
-use super::checkpoint::Checkpoint;
 use super::entry::LogEntry;
 use super::file::CatalogFile;
 use super::folder::LogsFolder;
-use super::state::Catalog;
 use crate::log::format::item::FileKind;
 use crate::log::raft::RaftDir;
 use crate::log::reading::outcome_sources::OutcomeSources;
@@ -24,38 +22,10 @@ use crate::log::system::dir::LogDir;
 use crate::log::transactions::{Numbers, OUTCOMES_FILE};
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
-/// The catalog of a directory, which the readers of all its logs share.
-#[derive(Debug)]
-pub(in crate::log) struct SharedCatalog {
-    file: Arc<CatalogFile>,
-}
-
-impl SharedCatalog {
-    pub(in crate::log) fn of(file: Arc<CatalogFile>) -> Arc<SharedCatalog> {
-        Arc::new(SharedCatalog { file })
-    }
-
-    /// See [`CatalogFile::checkpoint`].
-    pub(in crate::log) fn checkpoint(&self) -> Result<Arc<Checkpoint>, LogError> {
-        self.file.checkpoint()
-    }
-
-    /// The catalog as it is now; `None` if it is damaged or forbidden. A log can be read without it.
-    fn load(&self) -> Result<Option<Arc<Catalog>>, LogError> {
-        let loaded = self.file.load();
-        match &loaded {
-            Err(LogError::Io { source, .. }) if source.kind() != ErrorKind::PermissionDenied => {
-                loaded.map(Some)
-            }
-            _ => Ok(loaded.ok()),
-        }
-    }
-}
-
 /// A log's place in a catalog.
 #[derive(Debug)]
 struct Listed {
-    catalog: Arc<SharedCatalog>,
+    catalog: Arc<CatalogFile>,
     /// The name in the directory's path, which is cut short if it is very long.
     name: Option<LogName>,
     id: LogId,
@@ -67,21 +37,29 @@ impl Listed {
         root: &LogDir,
         name: Option<LogName>,
         id: LogId,
-        shared: Option<&Arc<SharedCatalog>>,
+        shared: Option<&Arc<CatalogFile>>,
     ) -> Listed {
-        let own = || SharedCatalog::of(Arc::new(CatalogFile::new(LogsFolder::of(root))));
+        let own = || Arc::new(CatalogFile::new(LogsFolder::of(root)));
         Listed { catalog: shared.map_or_else(own, Arc::clone), name, id }
     }
 
     /// The place of the named log in `dir`.
-    fn of_named(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> Option<Listed> {
+    fn of_named(dir: &LogDir, shared: Option<&Arc<CatalogFile>>) -> Option<Listed> {
         let (root, id) = dir.as_named()?;
         Some(Listed::new(&root, dir.name().and_then(|name| LogName::new(name).ok()), id, shared))
     }
 
     /// `None` if no readable catalog lists the log.
     fn entry(&self) -> Result<Option<LogEntry>, LogError> {
-        let Some(catalog) = self.catalog.load()? else { return Ok(None) };
+        let loaded = self.catalog.load();
+        let catalog = match &loaded {
+            Err(LogError::Io { source, .. }) if source.kind() != ErrorKind::PermissionDenied => {
+                loaded?
+            }
+            // A log can be read without a catalog that is damaged or forbidden.
+            Err(_) => return Ok(None),
+            Ok(_) => loaded?,
+        };
         let by_name =
             self.name.as_ref().and_then(|name| catalog.find_stored(name, Some(self.id)).ok());
         Ok(by_name.or_else(|| catalog.logs().find(|log| log.id == self.id)).cloned())
@@ -93,7 +71,7 @@ impl Listed {
 pub(in crate::log) struct EvictionWatch(Listed);
 
 impl EvictionWatch {
-    pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> EvictionWatch {
+    pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<CatalogFile>>) -> EvictionWatch {
         let of_default = || Listed::new(dir, Some(LogName::default()), LogId::default(), shared);
         EvictionWatch(Listed::of_named(dir, shared).unwrap_or_else(of_default))
     }
@@ -142,7 +120,7 @@ pub(in crate::log) struct OutcomeWatch {
 
 impl OutcomeWatch {
     /// Reads nothing yet. Without `shared`, the watch reads the catalog for itself.
-    pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<SharedCatalog>>) -> OutcomeWatch {
+    pub(in crate::log) fn new(dir: &LogDir, shared: Option<&Arc<CatalogFile>>) -> OutcomeWatch {
         OutcomeWatch { dir: dir.clone(), listed: Listed::of_named(dir, shared), file: None }
     }
 

@@ -18,7 +18,7 @@ use super::repair_plan::{RepairPlan, RepairStep, plan};
 use super::verify::findings_between_segments;
 use super::{revived_keys, rewrite};
 use crate::log::catalog::{
-    Change, EvictionWatch, LogsFolder, OutcomeWatch, SharedCatalog, TransactionChange,
+    CatalogFile, Change, EvictionWatch, LogsFolder, OutcomeWatch, TransactionChange,
 };
 use crate::log::opening::inventory::{ExpectedEnd, Purpose, find_lost_start};
 use crate::log::opening::recover::{self, RecoveryPlan};
@@ -55,7 +55,7 @@ pub struct Repaired {
 /// that no step repairs.
 pub(in crate::log) fn plan_in(
     dir: LogDir,
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
 ) -> Result<(RepairPlan, Vec<Finding>), LogError> {
     RaftDir::reject_member(&dir)?;
     if dir.has_writer()? {
@@ -72,7 +72,7 @@ pub(in crate::log) fn plan_in(
 
 fn lost_start(
     dir: &LogDir,
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
 ) -> Result<Option<Range<Offset>>, LogError> {
     let oldest = dir.list()?.segments.first().map_or(Offset(0), |oldest| oldest.base);
     find_lost_start(dir, oldest, OutcomeWatch::new(dir, catalog).deleted_to()?)
@@ -111,7 +111,7 @@ pub fn repair_on(
 /// repairs.
 pub(in crate::log) fn carry_out(
     dir: LogDir,
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
     consent: Consent,
     quarantine: Option<&Path>,
 ) -> Result<(Repaired, Vec<Finding>), LogError> {
@@ -150,7 +150,7 @@ pub(in crate::log) fn carry_out(
 
 fn repair_segments(
     dir: &LogDir,
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
     lock: &mut WriterLock,
     consent: Consent,
     quarantine: Option<&Path>,
@@ -213,7 +213,7 @@ struct Checked {
 
 /// Checks every record. Opening reads only the end of a clean segment, but a repair has to know all
 /// damage.
-fn check(dir: &LogDir, catalog: Option<&Arc<SharedCatalog>>) -> Result<Checked, LogError> {
+fn check(dir: &LogDir, catalog: Option<&Arc<CatalogFile>>) -> Result<Checked, LogError> {
     let checks = check_locked(dir)?;
     let highest = checks.iter().filter_map(|check| check.highest_numbered);
     let highest = highest.max_by_key(|record| record.number);

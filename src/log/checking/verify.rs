@@ -9,7 +9,7 @@ use super::finding::{Finding, FindingKind};
 use super::repair_plan::{self, RepairStep};
 use super::segment_check::{Counts, SegmentCheck};
 use super::{losses, outcomes_check, replacement, replica, revived_keys};
-use crate::log::catalog::{Checkpoint, OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{CatalogFile, Checkpoint, OutcomeWatch};
 use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
 use crate::log::opening::recover::{self, RecoveryPlan};
@@ -97,7 +97,7 @@ pub fn verify_on(
 /// returns the steps that would repair them.
 pub(in crate::log) fn verify_in(
     dir: LogDir,
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
     progress: &(dyn Fn(u64) + Sync),
 ) -> Result<(Report, Vec<RepairStep>), LogError> {
     let mut live_writer = dir.has_writer()?;
@@ -202,7 +202,7 @@ fn node_with_wal(dir: &LogDir) -> Result<Option<(LogDir, LogId)>, LogError> {
 fn compare_with_checkpoint(
     root: &LogDir,
     (dir, id): (&LogDir, LogId),
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
     findings: &mut Vec<Finding>,
 ) -> Result<(), LogError> {
     let raft = RaftDir::of(root);

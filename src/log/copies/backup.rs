@@ -290,7 +290,7 @@ impl BackupDir {
         {
             return Err(missing);
         }
-        Log::open_copy(dir, config(Offset(0)), &reader.shared, entry)
+        Log::open_copy(dir, config(Offset(0)), &reader.file, entry)
     }
 
     /// Creates a named log with the id and the settings of `entry`. A copy that was set aside keeps its records.

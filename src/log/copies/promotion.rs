@@ -159,7 +159,7 @@ impl CatalogReader {
     fn open_intact(&self, entry: &LogEntry) -> Result<Log, LogError> {
         let dir = existing_dir(&self.file.folder, entry)?;
         let config = entry.settings.apply_to(&LogConfig::default());
-        let log = Log::open_listed(dir.fs, &dir.path, config, Some((&self.shared, entry)))?;
+        let log = Log::open_listed(dir.fs, &dir.path, config, Some((&self.file, entry)))?;
         log.refusal().map_or(Ok(log), Err)
     }
 

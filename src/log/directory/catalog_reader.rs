@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use crate::log::catalog::{
     Ballast, Catalog, CatalogFile, Change, Changed, Cursor, CursorUpdate, Expected, LogEntry,
-    LogsFolder, SharedCatalog,
+    LogsFolder,
 };
 use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::finding::Finding;
@@ -49,9 +49,8 @@ use crate::log::types::{CatalogError, Corruption, LogError, LogId, LogName, Offs
 /// ```
 #[derive(Debug)]
 pub struct CatalogReader {
+    /// The logs that are opened share it, so they needn't read it again.
     pub(crate) file: Arc<CatalogFile>,
-    /// The same file, for the logs that are opened. They needn't read it again.
-    pub(in crate::log) shared: Arc<SharedCatalog>,
 }
 
 impl CatalogReader {
@@ -76,8 +75,7 @@ impl CatalogReader {
     }
 
     pub(in crate::log) fn of_file(file: CatalogFile) -> CatalogReader {
-        let file = Arc::new(file);
-        CatalogReader { shared: SharedCatalog::of(Arc::clone(&file)), file }
+        CatalogReader { file: Arc::new(file) }
     }
 
     /// Reads the catalog as it is now.
@@ -156,7 +154,7 @@ impl CatalogReader {
         let dir = existing_dir(&self.file.folder, log)?;
         // The directory itself may be a named log, whose transactions are in another catalog.
         let is_foreign = log.name.is_default() && self.is_of_named_log();
-        let shared = if is_foreign { None } else { Some(&self.shared) };
+        let shared = if is_foreign { None } else { Some(&self.file) };
         LogReader::open_in(&LogDir::open(dir.fs, &dir.path)?, shared)
     }
 
@@ -169,7 +167,7 @@ impl CatalogReader {
     ) -> Result<LogReader, LogError> {
         let dir = existing_dir(&self.file.folder, log)?;
         let writers = if lock.is_some() { Writers::LockedOut } else { Writers::Possible };
-        LogReader::open_with(&LogDir::open(dir.fs, &dir.path)?, Some(&self.shared), writers)
+        LogReader::open_with(&LogDir::open(dir.fs, &dir.path)?, Some(&self.file), writers)
     }
 
     /// Like [`LogReader::open`] for a log of this directory, without reading the catalog again.
@@ -192,8 +190,8 @@ impl CatalogReader {
     }
 
     /// This catalog, if `dir` has one of its named logs. The directory itself may be a named log of another catalog.
-    pub(in crate::log) fn shared_with(&self, dir: &Path) -> Option<&Arc<SharedCatalog>> {
-        dir.starts_with(&self.file.folder.dir.path).then_some(&self.shared)
+    pub(in crate::log) fn shared_with(&self, dir: &Path) -> Option<&Arc<CatalogFile>> {
+        dir.starts_with(&self.file.folder.dir.path).then_some(&self.file)
     }
 
     /// Like [`verify`](crate::log::verify), without reading the catalog again. If segments are damaged, it also returns

@@ -197,7 +197,7 @@ impl LogSet {
         let dir = folder.log_dir(name, id);
         folder.create(&dir)?;
         let config = LogConfig { initial_offset, ..new_log(&self.config) };
-        let listed = (&self.reader.shared, &LogEntry::default());
+        let listed = (&self.reader.file, &LogEntry::default());
         Log::open_listed(dir.fs, &dir.path, config, Some(listed))?.close()
     }
 
@@ -394,7 +394,7 @@ impl LogSet {
         config: LogConfig,
     ) -> Result<Log, LogError> {
         let dir = existing_dir(&self.file().folder, entry)?;
-        Log::open_as(purpose, dir.fs, &dir.path, config, Some((&self.reader.shared, entry)))
+        Log::open_as(purpose, dir.fs, &dir.path, config, Some((&self.reader.file, entry)))
     }
 }
 

@@ -20,7 +20,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::locks::Mutex;
-use crate::log::catalog::{EvictionWatch, LogEntry, OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{CatalogFile, EvictionWatch, LogEntry, OutcomeWatch};
 use crate::log::format::record::Record;
 use crate::log::opening::inventory::{Inventory, Purpose, find_lost_start};
 use crate::log::opening::segment_state::CleanSegment;
@@ -131,14 +131,14 @@ impl LogReader {
     /// Opens a log, for a caller that may have read its catalog already.
     pub(in crate::log) fn open_in(
         dir: &LogDir,
-        catalog: Option<&Arc<SharedCatalog>>,
+        catalog: Option<&Arc<CatalogFile>>,
     ) -> Result<LogReader, LogError> {
         LogReader::open_with(dir, catalog, Writers::Possible)
     }
 
     pub(super) fn open_with(
         dir: &LogDir,
-        catalog: Option<&Arc<SharedCatalog>>,
+        catalog: Option<&Arc<CatalogFile>>,
         writers: Writers,
     ) -> Result<LogReader, LogError> {
         let mut view = View::new(&dir.path, Vec::new(), Offset(0), Offset(0));

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::log::catalog::{EvictionWatch, LogEntry, LogsFolder, OutcomeWatch, SharedCatalog};
+use crate::log::catalog::{CatalogFile, EvictionWatch, LogEntry, LogsFolder, OutcomeWatch};
 use crate::log::checking::rewrite::write_gap;
 use crate::log::log::Log;
 use crate::log::opening::examine::{self, OtherWriter};
@@ -101,7 +101,7 @@ impl Log {
         fs: Arc<dyn FileSystem>,
         dir: &Path,
         config: LogConfig,
-        listed: Option<(&Arc<SharedCatalog>, &LogEntry)>,
+        listed: Option<(&Arc<CatalogFile>, &LogEntry)>,
     ) -> Result<Log, LogError> {
         Log::open_as(Purpose::Serve, fs, dir, config, listed)
     }
@@ -112,7 +112,7 @@ impl Log {
         fs: Arc<dyn FileSystem>,
         dir: &Path,
         config: LogConfig,
-        listed: Option<(&Arc<SharedCatalog>, &LogEntry)>,
+        listed: Option<(&Arc<CatalogFile>, &LogEntry)>,
     ) -> Result<Log, LogError> {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
@@ -137,7 +137,7 @@ impl Log {
     /// Keeps the timestamps of an empty log from going back behind those of its evicted records.
     pub(in crate::log) fn continue_after_eviction(
         &self,
-        catalog: Option<&Arc<SharedCatalog>>,
+        catalog: Option<&Arc<CatalogFile>>,
     ) -> Result<(), LogError> {
         if self.append_offset() > Offset(0) && self.view.offsets().is_empty() {
             let eviction = EvictionWatch::new(&self.dir, catalog).look()?;
@@ -202,7 +202,7 @@ impl Log {
     pub(in crate::log) fn open_copy(
         dir: LogDir,
         config: LogConfig,
-        catalog: &Arc<SharedCatalog>,
+        catalog: &Arc<CatalogFile>,
         entry: &LogEntry,
     ) -> Result<Log, LogError> {
         let lock = WriterLock::take(&dir)?;

@@ -443,7 +443,7 @@ impl CatalogReader {
         let known = copies.iter().flat_map(|copy| &copy.logs).chain(catalog.logs());
         let known = BTreeSet::from_iter(known.map(|log| log.id).chain(catalog.deleted()));
         let is_empty = |dir: &LogDir| {
-            LogReader::open_in(dir, Some(&self.shared)).is_ok_and(|log| log.size_bytes() == 0)
+            LogReader::open_in(dir, Some(&self.file)).is_ok_and(|log| log.size_bytes() == 0)
         };
         let mut dirs = self.file.folder.dirs_of_topic(topic)?;
         dirs.retain(|(id, dir)| !known.contains(id) && !is_empty(dir));

@@ -15,7 +15,7 @@ use super::wal_entry::{EntryKind, WalEntry};
 use super::{Replica, ReplicaState, check_segments, has_peers};
 use crate::locks::Mutex;
 use crate::log::catalog::{
-    Ballast, Catalog, Checkpoint, Edit, Extent, LogsFolder, SharedCatalog, StoredLog,
+    Ballast, Catalog, CatalogFile, Checkpoint, Edit, Extent, LogsFolder, StoredLog,
     TransactionChange,
 };
 use crate::log::checking::replica::{self as checks, check_wal};
@@ -89,7 +89,7 @@ fn check_named(
     root: &LogDir,
     dir: &LogDir,
     id: LogId,
-    catalog: Option<&Arc<SharedCatalog>>,
+    catalog: Option<&Arc<CatalogFile>>,
 ) -> Result<(), LogError> {
     let raft = RaftDir::of(root);
     // The log can be checked even if the WAL is missing.
@@ -464,7 +464,7 @@ impl Replica {
         let mut logs = BTreeMap::from([(LogId::default(), close_intact(&default)?)]);
         for entry in catalog.stored_logs().filter(|entry| !entry.name.is_default()) {
             let dir = existing_dir(&folder, entry)?;
-            let listed = Some((&reader.shared, entry));
+            let listed = Some((&reader.file, entry));
             let log = Log::open_listed(dir.fs, &dir.path, LogConfig::default(), listed)?;
             logs.insert(entry.id, close_intact(&log)?);
         }
