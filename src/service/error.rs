@@ -206,6 +206,12 @@ impl From<LogError> for ServiceError {
     }
 }
 
+impl From<CatalogError> for ServiceError {
+    fn from(error: CatalogError) -> ServiceError {
+        LogError::from(error).into()
+    }
+}
+
 impl From<TransactionError> for ServiceError {
     fn from(error: TransactionError) -> ServiceError {
         LogError::from(error).into()

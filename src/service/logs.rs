@@ -69,7 +69,7 @@ impl Logs {
             return Ok(LogId::default());
         }
         let catalog = self.catalog_for([(name, id)].into_iter()).await?;
-        Ok(find(&catalog, name, id)?.id)
+        Ok(catalog.find(name, id)?.id)
     }
 
     /// Returns a log.
@@ -189,10 +189,10 @@ impl Logs {
         only: Option<String>,
     ) -> Result<Vec<CursorStatus>, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        let entry = find(&catalog, name, id)?;
+        let entry = catalog.find(name, id)?;
         let next = Arc::clone(&self.backend).log(name, entry.id).await?.append_offset();
         let gaps = self.gaps_of(entry).await?;
-        Ok(CursorStatus::list(entry, only.as_deref(), next, &gaps).map_err(LogError::from)?)
+        Ok(CursorStatus::list(entry, only.as_deref(), next, &gaps)?)
     }
 
     pub(crate) async fn gaps_of(&self, log: &LogEntry) -> Result<GapList, ServiceError> {
@@ -212,7 +212,7 @@ impl Logs {
         let catalog = self.catalog_for(logs.into_iter()).await?;
         let mut bound = Vec::with_capacity(updates.len());
         for (name, id, update) in updates {
-            let id = find(&catalog, &name, id)?.id;
+            let id = catalog.find(&name, id)?.id;
             bound.push((name, id, update));
         }
         drop(catalog);
@@ -259,7 +259,7 @@ impl Logs {
     }
 
     pub(super) async fn commit(&self, change: Change) -> Result<Vec<CursorStatus>, ServiceError> {
-        change.validate().map_err(LogError::from)?;
+        change.validate()?;
         self.backend.commit(change).await
     }
 
@@ -300,7 +300,7 @@ impl LogHandle {
         let logs = Logs { backend: Arc::clone(&self.backend) };
         logs.query_table(move |table| {
             let catalog = if is_default(&name, id) { Arc::default() } else { table.catalog()? };
-            Ok(offsets_and_gaps(table, find(&catalog, &name, id)?)?.1)
+            Ok(offsets_and_gaps(table, catalog.find(&name, id)?)?.1)
         })
         .await
     }
@@ -334,14 +334,6 @@ pub(crate) fn warn_of_hole(logs: &[&LogEntry]) {
 
 fn is_default(name: &LogName, id: Option<LogId>) -> bool {
     name.is_default() && id.unwrap_or_default() == LogId::default()
-}
-
-fn find<'a>(
-    catalog: &'a Catalog,
-    name: &LogName,
-    id: Option<LogId>,
-) -> Result<&'a LogEntry, LogError> {
-    Ok(catalog.find(name, id)?)
 }
 
 fn pack_status(table: &dyn LogTable, entry: &LogEntry) -> Result<PackStatus, LogError> {
@@ -492,7 +484,7 @@ impl Logs {
         change: &TopicChange,
     ) -> Result<(), ServiceError> {
         self.validate_topic_change(change)?;
-        catalog.plan(change, self.backend.limits().max_logs).map_err(LogError::from)?;
+        catalog.plan(change, self.backend.limits().max_logs)?;
         Ok(())
     }
 
@@ -604,8 +596,7 @@ impl Logs {
         options: ResetOptions,
     ) -> Result<GroupReset, ServiceError> {
         let catalog = self.backend.read_barrier().await?;
-        let (mut plan, logs) =
-            ResetPlan::begin(&catalog, name, topic, options).map_err(LogError::from)?;
+        let (mut plan, logs) = ResetPlan::begin(&catalog, name, topic, options)?;
         for entry in logs {
             let log = self.get(&entry.name, Some(entry.id)).await?;
             let info = log.info();
@@ -629,7 +620,7 @@ impl Logs {
 
     /// The logs in which a group has offsets, on which its deletion needs permissions.
     pub(crate) async fn logs_of_group(&self, name: &str) -> Result<Vec<LogRef>, ServiceError> {
-        Ok(self.backend.read_barrier().await?.logs_of_group(name).map_err(LogError::from)?)
+        Ok(self.backend.read_barrier().await?.logs_of_group(name)?)
     }
 
     /// Deletes a group's offsets in these logs, atomically.
@@ -650,8 +641,8 @@ impl Logs {
         topic: &LogName,
         force: bool,
     ) -> Result<(), ServiceError> {
-        let change = self.backend.read_barrier().await?.plan_offset_deletion(name, topic, force);
-        self.commit(change.map_err(LogError::from)?).await?;
+        let change = self.backend.read_barrier().await?.plan_offset_deletion(name, topic, force)?;
+        self.commit(change).await?;
         Ok(())
     }
 

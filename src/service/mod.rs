@@ -74,35 +74,29 @@ pub(crate) use crate::retention::Retention;
 pub(crate) use crate::retention::enforcer::{RetainedLog, timestamps_of_open};
 pub(crate) use crate::text::bucket_status::BucketStatus;
 pub(crate) use appends::decision::{Append, Decision, Records};
-pub(crate) use appends::queue::AppendSpan;
-pub(crate) use appends::queue::LocalLogConfig;
-pub(crate) use appends::queue::{Queue, Ticket};
+pub(crate) use appends::queue::{AppendSpan, LocalLogConfig, Queue, Ticket};
 pub(crate) use backend::{Backend, Limits, LogRef, LogTable, ServedLog};
 pub(crate) use backlog::Backlogs;
 pub(crate) use broker_state::{BrokerState, BrokerWatch};
 pub(crate) use bucket::evicted::{Attempt as ColdAttempt, Evicted};
-pub(crate) use bucket::operator::BucketTask;
-pub(crate) use bucket::operator::{fencing_problem, serve_bucket_request};
+pub(crate) use bucket::operator::{BucketTask, fencing_problem, serve_bucket_request};
 pub(crate) use bucket::served::{BucketAction, BucketSettings, ServedBucket};
-pub(crate) use disk::{DiskCheck, DiskLevel, TemporaryBytes, Usage, disk_figures};
-pub(crate) use disk::{DiskUse, DiskWatch, Watermarks};
+pub(crate) use disk::{
+    DiskCheck, DiskLevel, DiskUse, DiskWatch, TemporaryBytes, Usage, Watermarks, disk_figures,
+};
 pub(crate) use error::{ErrorParts, ServiceError};
 pub(crate) use handle::LogHandle;
 pub(crate) use log_copy::{LogCopy, LogWork, Reply};
 pub(crate) use log_set_config::LocalLogSetConfig;
-pub(crate) use logs::GroupAccess;
-pub(crate) use logs::Logs;
-pub(crate) use meter::observer;
-pub(crate) use meter::{AppendStats, Meter};
-pub(crate) use packer::Packing;
+pub(crate) use logs::{GroupAccess, Logs};
+pub(crate) use meter::{AppendStats, Meter, observer};
 pub(crate) use packer::{
-    bytes_to_free_for_pack, free_bytes_for_pack, limit_of_compaction, start_packer,
+    Packing, bytes_to_free_for_pack, free_bytes_for_pack, limit_of_compaction, start_packer,
 };
 pub(crate) use periodic::Background;
 pub(crate) use producer::Producer;
 pub(crate) use read_permits::{ReadPermits, allow_peer_copy, wait_for_barrier};
-pub(crate) use registry::LogRegistry;
-pub(crate) use registry::{Queued, SubmitError};
+pub(crate) use registry::{LogRegistry, Queued, SubmitError};
 pub(crate) use retention::start_retention;
 pub(crate) use schema_topic::{Schemas, Snapshot};
 pub(crate) use schemas::Decoder;
@@ -115,8 +109,9 @@ pub(crate) use transactions::IdLock;
 pub(crate) use transactions::coordinator::TransactionCoordinator;
 pub(crate) use types::chunk::ScanLimits;
 pub use types::chunk::{Chunk, Missing};
-pub(crate) use types::cluster::{BrokerInfo, KafkaAddresses};
-pub(crate) use types::cluster::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
+pub(crate) use types::cluster::{
+    BrokerInfo, ClusterChange, ClusterInfo, KafkaAddresses, ServerInfo, ServerRole,
+};
 pub(crate) use types::info::{LogDetails, LogInfo};
 pub(crate) use types::pending::{AppendAnswer, PendingAppend, Receipt};
 pub(crate) use types::progress::ProgressNote;

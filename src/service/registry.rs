@@ -8,7 +8,7 @@ use tokio::sync::SetOnce;
 
 use crate::decoding::DEFAULT_TOPIC;
 use crate::locks::Mutex;
-use crate::log::{CatalogError, LogError, LogId, LogName, LogSummary};
+use crate::log::{CatalogError, LogId, LogName, LogSummary};
 use crate::service::audit::Summary;
 use crate::service::health::HealthState;
 use crate::service::{
@@ -96,7 +96,7 @@ impl LogRegistry {
         match id.filter(|id| *id != LogId::default()) {
             None if name.is_default() => self.default_log().cloned(),
             Some(_) if name.is_default() => {
-                Err(LogError::from(CatalogError::LogReplaced { name: name.to_string() }).into())
+                Err(CatalogError::LogReplaced { name: name.to_string() }.into())
             }
             _ => self.set()?.get(name, id).await,
         }
@@ -116,8 +116,7 @@ impl LogRegistry {
         // A second registry would overwrite versions.
         if self.health_state.has_registry && name.topic() == DEFAULT_TOPIC {
             let name = DEFAULT_TOPIC.to_owned();
-            let reserved = LogError::from(CatalogError::TopicReserved { name });
-            return Err(SubmitError::Service(reserved.into()));
+            return Err(SubmitError::Service(CatalogError::TopicReserved { name }.into()));
         }
 
         if let Err(rejection) = checked {

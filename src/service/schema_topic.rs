@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::decoding::{Contents, DEFAULT_TOPIC, MAX_CONTENTS_BYTES, SchemaIndex};
 use crate::error::StableCode;
 use crate::locks::Mutex;
-use crate::log::{Catalog, CatalogError, LogError, LogId, LogName};
+use crate::log::{Catalog, CatalogError, LogId, LogName};
 use crate::service::blocking::spawn_blocking;
 use crate::service::{Chunk, LogHandle, LogRegistry, Offset, Record, ScanLimits, ServiceError};
 
@@ -119,7 +119,7 @@ impl Schemas {
         match catalog.get(&self.topic) {
             Ok(entry) => Ok(Some(logs.get(&self.topic, Some(entry.id)).await?)),
             Err(CatalogError::NoSuchLog { .. }) => Ok(None),
-            Err(error) => Err(LogError::from(error).into()),
+            Err(error) => Err(error.into()),
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::log::copies::backup::cut::Decided;
 use crate::log::copies::bucket::{BucketCopy, Manifest, ManifestLog, ObjectKey};
 use crate::log::{
     Catalog, Change, LogEntry, LogError, LogId, LogName, Offset, Outcomes, PackLayout, SegmentInfo,
-    StoredFeature,
+    StoredFeature, share,
 };
 use crate::service::backend::{LogTable, ServedLog};
 use crate::service::{Logs, ServiceError};
@@ -314,11 +314,6 @@ fn start_of(log: &dyn ServedLog) -> Offset {
 
 /// About the size of the part of a segment that lies in a range.
 fn share_of(segment: &SegmentInfo, range: Range<Offset>) -> u64 {
-    let n_within = range
-        .end
-        .0
-        .min(segment.next_offset.0)
-        .saturating_sub(range.start.max(segment.base_offset).0);
-    let n_offsets = segment.next_offset.since(segment.base_offset).max(1);
-    (u128::from(segment.store_bytes) * u128::from(n_within) / u128::from(n_offsets)) as u64
+    let n_within = range.end.min(segment.next_offset).since(range.start.max(segment.base_offset));
+    share(segment.store_bytes, n_within, segment.next_offset.since(segment.base_offset))
 }

@@ -58,7 +58,7 @@ impl IdLock {
         name: &LogName,
         id: LogId,
     ) -> Result<u64, ServiceError> {
-        Ok(self.catalog().number_in(&self.id, producer, name, id).map_err(LogError::from)?)
+        Ok(self.catalog().number_in(&self.id, producer, name, id)?)
     }
 
     /// Starts a producer: aborts what its predecessor has left open, and fences the predecessor.
@@ -85,7 +85,7 @@ impl IdLock {
         mut logs: Vec<LogRef>,
     ) -> Result<(), ServiceError> {
         let catalog = self.catalog();
-        let state = catalog.check_producer(&self.id, producer).map_err(LogError::from)?;
+        let state = catalog.check_producer(&self.id, producer)?;
         logs.retain(|(name, id)| catalog.number_in(&self.id, producer, name, *id).is_err());
         if logs.is_empty() && state.open.is_some() && self.logs.backend.is_catalog_durable() {
             return Ok(());
