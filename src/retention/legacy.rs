@@ -19,7 +19,7 @@ pub(crate) struct Legacy {
 
 /// What becomes of the legacy limit of a log that now has these settings, on a server whose own limit is `of_server`.
 /// Raising it must remove nothing, so only a lower limit ends it.
-pub(crate) fn follow_limit(
+pub(super) fn follow_limit(
     legacy_limit: u64,
     settings: &LogSettings,
     of_server: Option<u64>,
@@ -30,6 +30,16 @@ pub(crate) fn follow_limit(
         // A raised flag isn't stored, because a node that still has the old one would seem to lower it.
         _ => Some(legacy_limit),
     }
+}
+
+/// The baseline of a log that now has these settings. See [`follow_limit`].
+pub(crate) fn followed(
+    baseline: &Baseline,
+    settings: &LogSettings,
+    of_server: Option<u64>,
+) -> Baseline {
+    let legacy_limit = baseline.legacy_limit.and_then(|it| follow_limit(it, settings, of_server));
+    Baseline { legacy_limit, ..baseline.clone() }
 }
 
 impl Legacy {

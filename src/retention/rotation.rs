@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use super::Retention;
 use super::enforcer::{KeepFrom, RetainedLog, RetentionEnforcer, timestamps_of_open};
-use super::legacy::{Legacy, follow_limit};
+use super::legacy::{Legacy, followed};
 use super::size::SizeRule;
 use crate::log::{
     Catalog, CatalogReader, Log, LogEntry, LogError, LogName, MAX_ACTIVE_BYTES, Offset,
@@ -329,9 +329,7 @@ impl RotatedFiles<'_> {
         let mut rule = SizeRule::of(catalog, entry, retention.max_bytes?, waiting, compresses);
 
         if let Some(baseline) = catalog.baselines.as_ref().and_then(|all| all.get(entry.id)) {
-            let mut baseline = baseline.clone();
-            let follow = |limit| follow_limit(limit, &entry.settings, limits.max_bytes);
-            baseline.legacy_limit = baseline.legacy_limit.and_then(follow);
+            let baseline = followed(baseline, &entry.settings, limits.max_bytes);
             let segment_bytes = entry.settings.segment_bytes.unwrap_or(segment_bytes);
             rule.legacy = Some(Legacy { baseline, segment_bytes });
         }

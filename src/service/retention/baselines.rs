@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::log::{Baseline, Baselines, Catalog, Change, LogEntry, Offset, Waiting};
-use crate::retention::legacy::follow_limit;
+use crate::retention::legacy::followed;
 use crate::service::backend::{LogTable, ServedLog};
 use crate::service::packer::KeepFrom;
 
@@ -127,11 +127,9 @@ impl BaselineKeeper {
     fn follow_limits(&self, mut baselines: Baselines, catalog: &Catalog) -> Baselines {
         for log in catalog.logs() {
             let Some(baseline) = baselines.get(log.id) else { continue };
-            let legacy_limit = baseline
-                .legacy_limit
-                .and_then(|it| follow_limit(it, &log.settings, self.default_limit));
-            if legacy_limit != baseline.legacy_limit {
-                baselines.put(log.id, Baseline { legacy_limit, ..baseline.clone() });
+            let new = followed(baseline, &log.settings, self.default_limit);
+            if new != *baseline {
+                baselines.put(log.id, new);
             }
         }
         baselines

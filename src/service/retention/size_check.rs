@@ -5,7 +5,7 @@ use std::ops::Range;
 use crate::log::{
     Baseline, LogEntry, LogError, Offset, SegmentInfo, SegmentSize, SizeLimitStatus, Waiting,
 };
-use crate::retention::legacy::{Legacy, follow_limit};
+use crate::retention::legacy::{Legacy, followed};
 use crate::retention::size::{PendingSegments, SizeRule};
 use crate::service::backend::{LogTable, ServedLog};
 use crate::service::bucket::retention::WholeLog;
@@ -64,11 +64,8 @@ pub(in crate::service) fn size_limit_status(
     let whole = WholeLog::new(&*log, entry.id, manifest.as_deref());
 
     let baselines = table.backlogs().baselines(&catalog);
-    let mut baseline = baselines.get(entry.id).cloned();
-    if let Some(Baseline { legacy_limit, .. }) = &mut baseline {
-        let follow = |limit| follow_limit(limit, &entry.settings, table.default_size_limit());
-        *legacy_limit = legacy_limit.and_then(follow);
-    }
+    let follow = |it| followed(it, &entry.settings, table.default_size_limit());
+    let baseline = baselines.get(entry.id).map(follow);
 
     let baseline = baseline.as_ref();
     let limited = LimitedLog { table, entry, log: &*log, whole: &whole, baseline };
