@@ -68,6 +68,7 @@ enum Warning {
 }
 
 /// A log whose new records are copied and synced, as far as that has succeeded.
+#[derive(Default)]
 pub(crate) struct Finished {
     /// The log's entry for the backup's catalog.
     entry: LogEntry,
@@ -91,16 +92,7 @@ impl Finished {
     fn unchanged(log: &LogEntry) -> Finished {
         let mut entry = log.clone();
         entry.numbers = log.numbers.without_aborts();
-        Finished {
-            entry,
-            compacted_to: Offset(0),
-            has_stopped: false,
-            needs_packing: false,
-            has_passed_cursor: false,
-            is_complete: false,
-            loss: None,
-            begun_at: None,
-        }
+        Finished { entry, ..Finished::default() }
     }
 }
 

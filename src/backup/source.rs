@@ -5,6 +5,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use super::error::BackupError;
+#[cfg(feature = "program")]
+use crate::client::CatalogVersion;
 use crate::error::{ErrorClass, StableCode};
 use crate::log::copies::backup::as_of::AsOf;
 use crate::log::copies::backup::cut::{Decided, StableOffsets};
@@ -97,36 +99,28 @@ pub(crate) struct Cut {
     /// Whether a server's ACL keeps logs out of the list that the caller gets.
     pub(super) hides_logs: bool,
     /// Whether the source compresses in columns.
-    pub(crate) has_columns: bool,
+    pub(super) has_columns: bool,
     /// Whether a copy may do so. A server with `--compatible-with` forbids it. A directory doesn't show whether its
     /// server has that flag, so it allows only the formats that it has.
-    pub(crate) allows_columns: bool,
+    pub(super) allows_columns: bool,
+}
+
+#[cfg(feature = "program")]
+impl From<CatalogVersion> for Cut {
+    fn from(catalog: CatalogVersion) -> Cut {
+        Cut {
+            logs: catalog.logs.into_iter().map(|log| (log.0.id, log)).collect(),
+            ids: catalog.ids,
+            baselines: catalog.baselines,
+            has_stored_access: catalog.has_stored_access,
+            hides_logs: catalog.hides_logs,
+            has_columns: catalog.has_columns,
+            allows_columns: catalog.allows_columns,
+        }
+    }
 }
 
 impl Cut {
-    pub(crate) fn new(
-        logs: Vec<(LogEntry, Offset)>,
-        ids: KeptIds,
-        baselines: Option<Baselines>,
-        has_stored_access: bool,
-    ) -> Cut {
-        let logs = logs.into_iter().map(|log| (log.0.id, log)).collect();
-        Cut {
-            logs,
-            ids,
-            baselines,
-            has_stored_access,
-            hides_logs: false,
-            has_columns: false,
-            allows_columns: false,
-        }
-    }
-
-    #[cfg(feature = "program")]
-    pub(crate) fn hiding_logs(self, hides_logs: bool) -> Cut {
-        Cut { hides_logs, ..self }
-    }
-
     /// The cut of a directory. `refreshed` returns a reader of a log as it is now.
     pub(crate) fn of_directory(
         reader: &CatalogReader,
@@ -145,14 +139,17 @@ impl Cut {
         let logs = logs.filter(|log| is_standalone && log.needs_stable_offset());
         let stable = StableOffsets::read(logs, stable_offset);
         let catalog = reader.load()?;
-        let logs = catalog.logs().filter(is_wanted).map(|log| (log.clone(), stable.of(log)));
-        let ids = KeptIds::of(&catalog);
-        let has_stored_access = !catalog.access().is_empty();
-        let mut cut =
-            Cut::new(logs.collect(), ids, catalog.baselines_for_copies(), has_stored_access);
-        cut.has_columns = catalog.uses(StoredFeature::ColumnBlocks);
-        cut.allows_columns = cut.has_columns;
-        Ok(cut)
+        let logs = catalog.logs().filter(is_wanted);
+        let has_columns = catalog.uses(StoredFeature::ColumnBlocks);
+        Ok(Cut {
+            logs: logs.map(|log| (log.id, (log.clone(), stable.of(log)))).collect(),
+            ids: KeptIds::of(&catalog),
+            baselines: catalog.baselines_for_copies(),
+            has_stored_access: !catalog.access().is_empty(),
+            hides_logs: false,
+            has_columns,
+            allows_columns: has_columns,
+        })
     }
 
     /// The same cut, as if no records of these logs had been deleted.

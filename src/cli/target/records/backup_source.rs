@@ -66,18 +66,7 @@ impl Source for Target {
                 .map(|cut| cut.undeleting(dir.undeleted.keys()))
                 .map_err(of_directory),
             #[cfg(feature = "program")]
-            Target::Server(server) => {
-                let catalog = server.call(server.client.catalog(only))?;
-                let mut cut = Cut::new(
-                    catalog.logs,
-                    catalog.ids,
-                    catalog.baselines,
-                    catalog.has_stored_access,
-                );
-                cut.has_columns = catalog.has_columns;
-                cut.allows_columns = catalog.allows_columns;
-                Ok(cut.hiding_logs(catalog.hides_logs))
-            }
+            Target::Server(server) => Ok(server.call(server.client.catalog(only))?.into()),
         }
     }
 
