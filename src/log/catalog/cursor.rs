@@ -1,8 +1,7 @@
 //! A cursor: a consumer's committed offset, stored under a name.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use crate::log::types::{CatalogError, Offset};
+use crate::log::writing::writer::unix_micros;
 
 const MAX_NAME_BYTES: usize = 255;
 const MAX_NOTE_BYTES: usize = 4096;
@@ -150,9 +149,4 @@ impl CursorUpdate {
             is_foreign,
         })
     }
-}
-
-pub(super) fn unix_micros() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_micros()).unwrap_or(u64::MAX)
 }

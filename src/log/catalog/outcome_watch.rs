@@ -52,14 +52,15 @@ impl Listed {
     /// `None` if no readable catalog lists the log.
     fn entry(&self) -> Result<Option<LogEntry>, LogError> {
         let loaded = self.catalog.load();
-        let catalog = match &loaded {
-            Err(LogError::Io { source, .. }) if source.kind() != ErrorKind::PermissionDenied => {
-                loaded?
-            }
-            // A log can be read without a catalog that is damaged or forbidden.
-            Err(_) => return Ok(None),
-            Ok(_) => loaded?,
-        };
+        let is_disk_error = matches!(
+            &loaded,
+            Err(LogError::Io { source, .. }) if source.kind() != ErrorKind::PermissionDenied
+        );
+        // A log can be read without a catalog that is damaged or forbidden.
+        if loaded.is_err() && !is_disk_error {
+            return Ok(None);
+        }
+        let catalog = loaded?;
         let by_name =
             self.name.as_ref().and_then(|name| catalog.find_stored(name, Some(self.id)).ok());
         Ok(by_name.or_else(|| catalog.logs().find(|log| log.id == self.id)).cloned())

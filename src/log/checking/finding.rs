@@ -18,8 +18,8 @@ pub struct Finding {
 }
 
 impl Finding {
-    /// A finding about a directory as a whole.
-    pub(super) fn of_node(kind: FindingKind, offset: Offset, message: String) -> Finding {
+    /// A finding about a directory or a segment as a whole.
+    pub(super) fn of_whole(kind: FindingKind, offset: Offset, message: String) -> Finding {
         Finding { kind, segment: offset, offset, position: Position(0), message }
     }
 }

@@ -68,7 +68,7 @@ pub(super) fn next_index(dir: &LogDir, controls: &ControlLog) -> Result<Option<u
 }
 
 pub(super) fn of_file(message: &str) -> Finding {
-    Finding::of_node(FindingKind::MemberFile, Offset(0), message.to_owned())
+    Finding::of_whole(FindingKind::MemberFile, Offset(0), message.to_owned())
 }
 
 /// A summary of the records in the segments.
@@ -135,7 +135,7 @@ impl Records {
         } else {
             return None;
         };
-        Some(Finding::of_node(FindingKind::MissingEntry, offset, message))
+        Some(Finding::of_whole(FindingKind::MissingEntry, offset, message))
     }
 }
 

@@ -45,7 +45,7 @@ pub(super) fn finding(
 
     if let Some(reason) = sources.damage() {
         let message = format!("{} can't be used, since {reason}", path.display());
-        let finding = Finding::of_node(kind, lowest_offset, message);
+        let finding = Finding::of_whole(kind, lowest_offset, message);
         return Ok((!is_being_replaced(dir)?).then_some(finding));
     }
 
@@ -54,7 +54,7 @@ pub(super) fn finding(
             "transaction {number} of this log is open, but has no transactional id that could end it: the catalog \
              seems to be that of a backup"
         );
-        return Ok(Some(Finding::of_node(kind, offset, message)));
+        return Ok(Some(Finding::of_whole(kind, offset, message)));
     }
 
     let Some(NumberedRecord { number, segment, offset, position }) = highest else {

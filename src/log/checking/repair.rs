@@ -115,10 +115,7 @@ pub(in crate::log) fn carry_out(
     consent: Consent,
     quarantine: Option<&Path>,
 ) -> Result<(Repaired, Vec<Finding>), LogError> {
-    RaftDir::reject_member(&dir)?;
-    let mut lock = WriterLock::take(&dir)?;
-    // Again, since a node may have been created while this waited for the lock.
-    RaftDir::reject_member(&dir)?;
+    let mut lock = RaftDir::lock_unless_member(&dir)?;
 
     let (mut repaired, unrepairable) =
         repair_segments(&dir, catalog, &mut lock, consent, quarantine)?;

@@ -42,7 +42,7 @@ pub(super) fn findings(
                  be an older copy, and deleted keys may be back",
                 dir.store_path(segment.base()).display()
             );
-            findings.push(Finding::of_node(FindingKind::RevivedKeys, segment.base(), message));
+            findings.push(Finding::of_whole(FindingKind::RevivedKeys, segment.base(), message));
         }
     }
     Ok(findings)

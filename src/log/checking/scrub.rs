@@ -14,7 +14,7 @@ use crate::log::system::dir::{LogDir, read_start};
 use crate::log::system::fs::direct::DirectFile;
 use crate::log::system::fs::{Access, OsFileSystem};
 use crate::log::transactions::Outcomes;
-use crate::log::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset, Position};
+use crate::log::types::{CorruptReason, Corruption, LogError, LogId, LogName, Offset};
 
 /// The file in `logs/` with the scrub's state.
 const STATE_FILE: &str = "scrub.json";
@@ -76,7 +76,7 @@ impl ScrubbedDir {
         let base = segment.base_offset;
         let path = dir.store_path(base);
         let reason = own.find_foreign(&*dir.open_file(&path, Access::Read).ok()?)?;
-        let found = Corruption { segment: base, offset: base, position: Position(0), reason, path };
+        let found = Corruption::at_start(base, reason, path);
         let (_, _, damage) = self.locate(&LogError::Corrupt(found))?;
         Some(FileDamage { offsets: Some(base..segment.next_offset), ..damage })
     }

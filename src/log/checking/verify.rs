@@ -10,12 +10,10 @@ use super::repair_plan::{self, RepairStep};
 use super::segment_check::{Counts, SegmentCheck};
 use super::{losses, outcomes_check, replacement, replica, revived_keys};
 use crate::log::catalog::{CatalogFile, Checkpoint, OutcomeWatch};
-use crate::log::frames::frame_cursor::RecordPosition;
 use crate::log::opening::inventory::{ExpectedEnd, Inventory, Purpose, find_lost_start};
 use crate::log::opening::recover::{self, RecoveryPlan};
 use crate::log::opening::segment_state::SegmentState;
 use crate::log::raft::{ControlLog, NodeIdentity, PendingRemoval, RaftDir, Vote};
-use crate::log::segment::corruption;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::types::{CorruptReason, Corruption, LogError, LogId, Offset, Position, TornTail};
@@ -186,7 +184,7 @@ fn incomplete_copy(dir: &LogDir, lowest_offset: Offset) -> Option<Finding> {
     } else {
         format!("the copy into {path} hasn't finished: records, logs and cursors may be missing")
     };
-    Some(Finding::of_node(FindingKind::IncompleteCopy, lowest_offset, message))
+    Some(Finding::of_whole(FindingKind::IncompleteCopy, lowest_offset, message))
 }
 
 /// The directory of the node that applies entries to this log, and the log's id.
@@ -234,7 +232,7 @@ fn compare_with_checkpoint(
 
     match compare() {
         Err(LogError::NodeDamaged { finding, .. }) => {
-            findings.push(Finding::of_node(FindingKind::MissingEntry, Offset(0), finding));
+            findings.push(Finding::of_whole(FindingKind::MissingEntry, Offset(0), finding));
         }
         Err(error @ LogError::MemberDamaged { .. }) => {
             findings.push(losses::of_file(&error.to_string()))
@@ -254,8 +252,7 @@ pub(super) fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -
             && found < previous
         {
             let reason = CorruptReason::TimeWentBack { found, previous };
-            let at = RecordPosition { offset: base, position: Position(0) };
-            findings.push(damage(&corruption(base, at, reason, &dir.store_path(base))));
+            findings.push(damage(&Corruption::at_start(base, reason, dir.store_path(base))));
         }
         last = check.last_timestamp_us.or(last);
     }
@@ -266,15 +263,10 @@ pub(super) fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -
 fn planned_findings(dir: &LogDir, planned: &RecoveryPlan) -> Vec<Finding> {
     let torn_tails = planned.recovery.torn_tails.iter();
     let mut findings = Vec::from_iter(torn_tails.map(|tail| torn_tail(dir, tail)));
-    findings.extend(planned.leftovers.iter().map(|files| Finding {
-        kind: FindingKind::EmptyLeftover,
-        segment: files.base,
-        offset: files.base,
-        position: Position(0),
-        message: format!(
-            "an empty segment that a crash has left, {}",
-            dir.store_path(files.base).display()
-        ),
+    findings.extend(planned.leftovers.iter().map(|files| {
+        let path = dir.store_path(files.base);
+        let message = format!("an empty segment that a crash has left, {}", path.display());
+        Finding::of_whole(FindingKind::EmptyLeftover, files.base, message)
     }));
 
     for segment in &planned.kept {
@@ -334,13 +326,8 @@ fn torn_tail(dir: &LogDir, tail: &TornTail) -> Finding {
 }
 
 fn stray(dir: &LogDir, name: &str, lowest_offset: Offset) -> Finding {
-    Finding {
-        kind: FindingKind::StrayFile,
-        segment: lowest_offset,
-        offset: lowest_offset,
-        position: Position(0),
-        message: format!("{} isn't a file of the log", dir.path.join(name).display()),
-    }
+    let message = format!("{} isn't a file of the log", dir.path.join(name).display());
+    Finding::of_whole(FindingKind::StrayFile, lowest_offset, message)
 }
 
 // Checks a cluster node's log as a whole: the files in `raft/`, and that batches and control entries form one sequence
@@ -362,7 +349,7 @@ fn entry_findings(
     let mut findings = Vec::new();
     let mut note = |error: LogError| match error {
         LogError::MemberDamaged { .. } => {
-            findings.push(Finding::of_node(FindingKind::MemberFile, Offset(0), error.to_string()));
+            findings.push(Finding::of_whole(FindingKind::MemberFile, Offset(0), error.to_string()));
             Ok(())
         }
         error => Err(error),

@@ -43,7 +43,6 @@ use crate::log::segment::bounds::{LogBounds, create_empty_segment};
 use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
-use crate::log::system::writer_lock::WriterLock;
 use crate::log::transactions::Outcomes;
 use crate::log::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
@@ -110,10 +109,7 @@ impl BackupDir {
         first_offset: Offset,
     ) -> Result<BackupDir, LogError> {
         let dir = LogDir::open_or_create(fs, dir)?;
-        RaftDir::reject_member(&dir)?;
-        let lock = WriterLock::take(&dir)?;
-        // Check again, because the directory may have become a cluster node while this process waited for the lock.
-        RaftDir::reject_member(&dir)?;
+        let lock = RaftDir::lock_unless_member(&dir)?;
         let is_new = dir.list()?.segments.is_empty() && !replace_lost_segments(&dir)?;
         if is_new {
             dir.mark_incomplete()?;

@@ -327,8 +327,7 @@ impl Log {
 
     /// Makes the catalog of the log's directory say that packs have blocks in columns.
     fn mark_columns(&self) -> Result<(), LogError> {
-        let root = self.dir.as_named().map_or_else(|| self.dir.clone(), |(root, _)| root);
-        CatalogFile::new(LogsFolder::of(&root)).mark(StoredFeature::ColumnBlocks)
+        CatalogFile::new(LogsFolder::of(&self.dir.root())).mark(StoredFeature::ColumnBlocks)
     }
 
     /// Like [`Log::pack_with`], but uses columns only if `options.layout` has them. A copy's source decides that.

@@ -116,10 +116,7 @@ impl Log {
     ) -> Result<Log, LogError> {
         config.validate()?;
         let dir = LogDir::open_or_create(fs, dir)?;
-        RaftDir::reject_member(&dir)?;
-        let lock = WriterLock::take(&dir)?;
-        // Again, since a node may have been created while this waited for the lock.
-        RaftDir::reject_member(&dir)?;
+        let lock = RaftDir::lock_unless_member(&dir)?;
         Log::continue_after_lost_segments(&dir, purpose, config.initial_offset)?;
         let log = if purpose.tolerates(LossKind::Damage) {
             Log::recover_by(dir, lock, config, Role::Standalone, recover_past_damage)?

@@ -66,8 +66,7 @@ use crate::log::system::overlap::overlap_syncs;
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::transactions::Outcomes;
 use crate::log::types::{
-    CorruptReason, Corruption, EntryId, LogConfig, LogError, LogId, LogName, Offset, Position,
-    Recovery,
+    CorruptReason, Corruption, EntryId, LogConfig, LogError, LogId, LogName, Offset, Recovery,
 };
 use crate::log::writing::writer::{Role, WriteBuffer};
 use config::unsynced;
@@ -719,13 +718,7 @@ impl Replica {
 }
 
 fn no_store(log: &AppliedLog, base: Offset) -> LogError {
-    LogError::Corrupt(Corruption {
-        segment: base,
-        offset: base,
-        position: Position(0),
-        reason: CorruptReason::NoStore,
-        path: log.dir.store_path(base),
-    })
+    LogError::Corrupt(Corruption::at_start(base, CorruptReason::NoStore, log.dir.store_path(base)))
 }
 
 /// The path of an open log's active store, if that has vanished.

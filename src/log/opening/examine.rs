@@ -21,7 +21,7 @@ use crate::log::segment::pack::{DamagedBlocks, Pack, Span};
 use crate::log::segment::{SegmentExtent, corruption, read_frame_at};
 use crate::log::system::dir::{LogDir, SegmentFiles};
 use crate::log::system::fs::{Access, StorageFile};
-use crate::log::types::{CorruptReason, LogError, Offset, Position};
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
 
 /// Whether another process is writing the segment now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,10 +40,10 @@ pub(in crate::log) fn examine(
     other_writer: OtherWriter,
     on_progress: &mut dyn FnMut(u64, u64),
 ) -> Result<SegmentReport, LogError> {
-    let (mut report, files) = match open_segment(dir, files)? {
-        OpenSegment::Whole(report, files) => (report, files),
-        OpenSegment::Storeless(report) => return Ok(report),
-    };
+    if !files.has_store {
+        return examine_storeless(dir, files);
+    }
+    let (mut report, files) = open_segment(dir, files)?;
     let store_path = dir.store_path(report.base());
     let failed = |error| LogError::io("read", &store_path, error);
 
@@ -76,10 +76,10 @@ pub(in crate::log) fn examine_fully(
     other_writer: OtherWriter,
     visitor: &mut impl IntactVisitor,
 ) -> Result<SegmentReport, LogError> {
-    let (mut report, files) = match open_segment(dir, files)? {
-        OpenSegment::Whole(report, files) => (report, files),
-        OpenSegment::Storeless(report) => return Ok(report),
-    };
+    if !files.has_store {
+        return examine_storeless(dir, files);
+    }
+    let (mut report, files) = open_segment(dir, files)?;
     let store_path = dir.store_path(report.base());
     let failed = |error| LogError::io("read", &store_path, error);
 
@@ -176,13 +176,6 @@ pub(in crate::log) fn or_its_pack<T>(
     }
 }
 
-/// The files of a segment that is about to be examined.
-enum OpenSegment {
-    Whole(SegmentReport, ExaminedFiles),
-    /// The store is missing, so there is an index at most. That has been examined already.
-    Storeless(SegmentReport),
-}
-
 pub(super) fn blank_report(files: SegmentFiles) -> SegmentReport {
     SegmentReport {
         files,
@@ -197,13 +190,14 @@ pub(super) fn blank_report(files: SegmentFiles) -> SegmentReport {
     }
 }
 
-fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogError> {
+/// Opens the files of a segment that has a store.
+fn open_segment(
+    dir: &LogDir,
+    files: SegmentFiles,
+) -> Result<(SegmentReport, ExaminedFiles), LogError> {
     let store_path = dir.store_path(files.base);
     let index_path = dir.index_path(files.base);
     let mut report = blank_report(files);
-    if !files.has_store {
-        return examine_storeless(dir, report).map(OpenSegment::Storeless);
-    }
     let len = |file: &Arc<dyn StorageFile>, path| {
         file.len().map_err(|error| LogError::io("stat", path, error))
     };
@@ -214,7 +208,7 @@ fn open_segment(dir: &LogDir, files: SegmentFiles) -> Result<OpenSegment, LogErr
     if let Some(index) = &files.index {
         report.index_len = len(index, &index_path)?;
     }
-    Ok(OpenSegment::Whole(report, files))
+    Ok((report, files))
 }
 
 /// Checks in constant time whether the segment was closed cleanly: its index is a whole number of
@@ -315,7 +309,8 @@ fn credible_frame(
 
 /// Examines an index without a store. If it's empty, a crash left it there; otherwise the store is
 /// lost.
-fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentReport, LogError> {
+fn examine_storeless(dir: &LogDir, files: SegmentFiles) -> Result<SegmentReport, LogError> {
+    let mut report = blank_report(files);
     let path = dir.index_path(report.base());
     let index = dir.open_file(&path, Access::Read)?;
     report.index_len = index.len().map_err(|error| LogError::io("stat", &path, error))?;
@@ -324,12 +319,11 @@ fn examine_storeless(dir: &LogDir, mut report: SegmentReport) -> Result<SegmentR
         // so there was at least one.
         let n_entries = index::count_entries(&*index, 0);
         let n_entries = n_entries.map_err(|error| LogError::io("read", &path, error))?;
-        let at = RecordPosition { offset: report.base(), position: Position(0) };
-        let store_path = dir.store_path(report.base());
-        let first = corruption(report.base(), at, CorruptReason::NoStore, &store_path);
+        let base = report.base();
+        let first = Corruption::at_start(base, CorruptReason::NoStore, dir.store_path(base));
         report.extent.n_records = n_entries.max(1);
         let mut damage = Damage::default();
-        damage.add(DamagedRange { first, offsets: at.offset..report.next(), n_bytes: 0 });
+        damage.add(DamagedRange { first, offsets: base..report.next(), n_bytes: 0 });
         report.state = SegmentState::Damaged { sparse: SparseIndex::default(), damage };
     }
     Ok(report)

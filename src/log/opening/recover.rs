@@ -87,7 +87,7 @@ impl RecoveryPlan {
     pub(in crate::log) fn into_view(self, dir: &LogDir, intact: fn() -> Lookup) -> View {
         let shared = Arc::new(dir.clone());
         let lowest = self.kept.first().map_or(Offset(0), SegmentReport::base);
-        let next = self.kept.iter().map(SegmentReport::next).max().unwrap_or(lowest);
+        let next = self.stored_end().unwrap_or(lowest);
         let segments = self.kept.into_iter().zip(self.first_visible);
         let segments = segments.filter_map(|(report, first_visible)| {
             let is_shadowed = report.extent.n_records > 0 && report.next() <= first_visible;
@@ -159,9 +159,8 @@ fn misplaced(
     match kept.last() {
         Some(before) if segment.base() > expected => missing(dir, before, expected..segment.base()),
         _ => {
-            let at = RecordPosition { offset: segment.base(), position: Position(0) };
             let path = dir.store_path(segment.base());
-            corruption(segment.base(), at, CorruptReason::Overlap, &path)
+            Corruption::at_start(segment.base(), CorruptReason::Overlap, path)
         }
     }
 }

@@ -9,6 +9,7 @@ use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MessageReader};
 use crate::log::system::dir::{LogDir, RAFT_DIR};
 use crate::log::system::fs::{self, Access, StorageFile};
+use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{EntryId, LogError};
 
 /// The folder `raft/` in a log's directory.
@@ -42,6 +43,15 @@ impl RaftDir {
             Err(error) if is_absent(&error) => Ok(false),
             Err(error) => Err(LogError::io("stat", &path, error)),
         }
+    }
+
+    /// Takes the writer's lock of a log that belongs to no cluster node.
+    pub(in crate::log) fn lock_unless_member(log: &LogDir) -> Result<WriterLock, LogError> {
+        RaftDir::reject_member(log)?;
+        let lock = WriterLock::take(log)?;
+        // Again, since a node may have been created while this waited for the lock.
+        RaftDir::reject_member(log)?;
+        Ok(lock)
     }
 
     /// Rejects a log that only a cluster node may write to.

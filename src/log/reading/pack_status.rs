@@ -2,6 +2,7 @@
 
 use super::view::View;
 use crate::log::index::ENTRY_BYTES;
+use crate::log::reading::segment_size::share;
 use crate::log::segment::Segment;
 use crate::log::types::Offset;
 
@@ -76,9 +77,9 @@ impl PackStatus {
         let n_offsets = segment.extent().n_records;
         let n_records = segment.pack.as_ref().map_or(n_offsets, |head| head.n_records);
         let n_dirty = segment.next().since(self.clean_to).min(n_records);
-        let dirty_bytes = u128::from(n_bytes) * u128::from(n_dirty) / u128::from(n_records.max(1));
-        self.dirty_bytes += dirty_bytes as u64;
-        self.clean_bytes += n_bytes - dirty_bytes as u64;
+        let dirty_bytes = share(n_bytes, n_dirty, n_records);
+        self.dirty_bytes += dirty_bytes;
+        self.clean_bytes += n_bytes - dirty_bytes;
         let Some(head) = &segment.pack else {
             *if is_active { &mut self.active_bytes } else { &mut self.uncompressed_bytes } +=
                 n_bytes;

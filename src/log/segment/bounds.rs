@@ -13,9 +13,7 @@ use std::sync::Arc;
 use crate::log::format::item::{self, FileKind};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{self, Access, FileId, StorageFile};
-use crate::log::types::{
-    CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset, Position,
-};
+use crate::log::types::{CorruptReason, Corruption, DEFAULT_GAP_OFFSETS, LogError, Offset};
 
 const KIND: FileKind = FileKind::Bounds;
 
@@ -170,11 +168,6 @@ pub(in crate::log) fn create_empty_segment(dir: &LogDir, base: Offset) -> Result
 
 /// Describes offsets that are missing before a log's oldest segment.
 pub(in crate::log) fn lost_start_damage(dir: &LogDir, lost: &Range<Offset>) -> Corruption {
-    Corruption {
-        segment: lost.start,
-        offset: lost.start,
-        position: Position(0),
-        reason: CorruptReason::Missing { next: lost.end },
-        path: dir.store_path(lost.start),
-    }
+    let reason = CorruptReason::Missing { next: lost.end };
+    Corruption::at_start(lost.start, reason, dir.store_path(lost.start))
 }

@@ -25,6 +25,13 @@ pub struct Corruption {
     pub path: PathBuf,
 }
 
+impl Corruption {
+    /// At the first record of the segment whose store is at `path`.
+    pub(in crate::log) fn at_start(base: Offset, reason: CorruptReason, path: PathBuf) -> Self {
+        Corruption { segment: base, offset: base, position: Position(0), reason, path }
+    }
+}
+
 /// Why bytes are not the expected record.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]

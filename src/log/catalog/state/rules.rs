@@ -12,7 +12,7 @@ use crate::log::catalog::access::AccessChange;
 use crate::log::catalog::baseline::Baselines;
 use crate::log::catalog::bucket::Eviction;
 use crate::log::catalog::change::{Change, Edit, GroupChange};
-use crate::log::catalog::cursor::{Cursor, CursorUpdate, unix_micros};
+use crate::log::catalog::cursor::{Cursor, CursorUpdate};
 use crate::log::catalog::entry::LogEntry;
 use crate::log::catalog::feature::StoredFeature;
 use crate::log::catalog::settings::LogSettings;
@@ -22,6 +22,7 @@ use crate::log::catalog::transaction::{
 };
 use crate::log::transactions::{NumberEdit, TransactionOutcome};
 use crate::log::types::{CatalogError, ConfigError, LogId, LogName, Offset, TransactionError};
+use crate::log::writing::writer::unix_micros;
 
 impl Catalog {
     /// Applies a change, or nothing of it, and returns its results.

@@ -510,9 +510,7 @@ impl BackupDir {
 
     /// Marks the directory as a copy, before a run changes it.
     pub(crate) fn mark_kafka_copy(&self) -> Result<(), LogError> {
-        if self.as_of().is_none() {
-            self.put_as_of(&AsOf::default())?;
-        }
+        self.mark_as_copy()?;
         self.logs.catalog().file.folder.forget_served()
     }
 

@@ -14,7 +14,7 @@ use crate::log::segment::Segment;
 use crate::log::segment::pack::Pack;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{OsFileSystem, StorageFile, read_full};
-use crate::log::types::{CorruptReason, Corruption, LogError, Offset, Position};
+use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 
 /// An open pack of a bucket.
 #[derive(Debug)]
@@ -26,14 +26,7 @@ pub(crate) struct PackReader {
 
 /// The error for the pack of the offsets from `base` on, if the object at `path` is missing or isn't that pack.
 pub(crate) fn damaged_pack(path: &Path, base: Offset, reason: &'static str) -> LogError {
-    let reason = CorruptReason::Malformed(reason);
-    LogError::Corrupt(Corruption {
-        segment: base,
-        offset: base,
-        position: Position(0),
-        reason,
-        path: path.to_owned(),
-    })
+    LogError::Corrupt(Corruption::at_start(base, CorruptReason::Malformed(reason), path.to_owned()))
 }
 
 impl PackReader {

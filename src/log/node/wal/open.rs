@@ -251,14 +251,8 @@ impl MemberLog {
 
 /// The newest of the control entries and the last batch.
 fn newest(controls: &ControlLog, batch: Option<EntryId>) -> Option<EntryId> {
-    controls
-        .entries()
-        .values()
-        .next_back()
-        .map(|entry| entry.id)
-        .into_iter()
-        .chain(batch)
-        .max_by_key(|id| id.index)
+    let control = controls.entries().values().next_back().map(|entry| entry.id);
+    control.into_iter().chain(batch).max_by_key(|id| id.index)
 }
 
 /// How many bytes of the newest records are read: more than can have been in flight at a crash.
