@@ -20,7 +20,7 @@ use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use crate::log::transactions::{read_numbers, write_numbers};
-use crate::log::types::{LogError, LogId, LogName, Offset};
+use crate::log::types::{LogError, LogId, Offset};
 
 /// The field with a log's cursors. It lies between the fields of the log's settings.
 const CURSORS_FIELD: u8 = 7;
@@ -346,7 +346,7 @@ pub(in crate::log) fn read_logs(
 
 pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEntry, DecodeError> {
     let id = LogId(message.fixed_64(1)?);
-    let name = read_name(message)?;
+    let name = message.log_name(2)?;
     let (settings, cursors) =
         read_settings_around(message, |message| message.repeated(CURSORS_FIELD, read_cursor))?;
     let definition = message.message(DEFINITION_FIELD, read_definition)?.unwrap_or_default();
@@ -365,10 +365,6 @@ pub(in crate::log) fn read_log(message: &mut MessageReader<'_>) -> Result<LogEnt
     log.is_replacement = message.flag(REPLACEMENT_FIELD)?;
     log.swap_end = Offset(message.number(SWAP_END_FIELD)?);
     is_valid.then_some(log).ok_or(MALFORMED)
-}
-
-pub(in crate::log) fn read_name(message: &mut MessageReader<'_>) -> Result<LogName, DecodeError> {
-    LogName::new(message.text(2)?).map_err(|_| MALFORMED)
 }
 
 pub(in crate::log) fn read_settings(

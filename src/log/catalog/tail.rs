@@ -183,7 +183,7 @@ fn read_log_edit(
 fn read_replacement_edit(message: &mut MessageReader<'_>) -> Result<Option<Edit>, DecodeError> {
     let unstaged = message.message(UNSTAGE_FIELD, |message| {
         let id = LogId(message.fixed_64(1)?);
-        Ok(Edit::Unstage(codec::read_name(message)?, id))
+        Ok(Edit::Unstage(message.log_name(2)?, id))
     })?;
     if unstaged.is_some() {
         return Ok(unstaged);

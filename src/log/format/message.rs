@@ -4,7 +4,7 @@
 //! with greater numbers, also in messages within messages.
 
 use crate::log::format::protobuf::{Fields, put_varint, varint_len};
-use crate::log::types::{CorruptReason, EntryId};
+use crate::log::types::{CorruptReason, EntryId, LogName};
 
 /// Why a file can't be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -178,6 +178,10 @@ impl<'a> MessageReader<'a> {
     /// Reads a text, which has to be there.
     pub(in crate::log) fn text(&mut self, field: u8) -> Result<&'a str, DecodeError> {
         str::from_utf8(self.bytes(field)?.ok_or(MALFORMED)?).map_err(|_| MALFORMED)
+    }
+
+    pub(in crate::log) fn log_name(&mut self, field: u8) -> Result<LogName, DecodeError> {
+        LogName::new(self.text(field)?).map_err(|_| MALFORMED)
     }
 
     /// Reads a message within this one, if it is there. `read` has to ask for all of its fields.

@@ -4,7 +4,6 @@
 use std::iter;
 use std::sync::Arc;
 
-use super::read_name;
 use crate::log::catalog::cursor::Cursor;
 use crate::log::catalog::state::Catalog;
 use crate::log::catalog::transaction::{
@@ -108,11 +107,11 @@ fn read_open(message: &mut MessageReader<'_>) -> Result<OpenTransaction, DecodeE
     let started_us = message.fixed_64(1)?;
     let logs = message.repeated(2, |message| {
         let id = LogId(message.fixed_64(1)?);
-        Ok((read_name(message)?, (id, message.number(3)?)))
+        Ok((message.log_name(2)?, (id, message.number(3)?)))
     })?;
     let cursors = message.repeated(3, |message| {
         let id = LogId(message.fixed_64(1)?);
-        let log = read_name(message)?;
+        let log = message.log_name(2)?;
         let group = message.text(3)?.to_owned();
         Cursor::check_name(&group).map_err(|_| MALFORMED)?;
         let offset = Offset(message.number(4)?);

@@ -68,7 +68,7 @@ impl PromotionPlan {
 }
 
 fn read_planned_log(message: &mut MessageReader<'_>) -> Result<PlannedLog, DecodeError> {
-    let name = LogName::new(message.text(1)?).map_err(|_| MALFORMED)?;
+    let name = message.log_name(1)?;
     let id = LogId(message.fixed_64(2)?);
     let copied_to = message.number(3)?;
     let next_offset = copied_to.checked_add(message.number(4)?).ok_or(MALFORMED)?;

@@ -163,7 +163,7 @@ impl<'a> Command<'a> {
 
     fn read(message: &mut MessageReader<'a>) -> Result<Command<'a>, DecodeError> {
         let create = |message: &mut MessageReader<'a>| {
-            Ok(Command::Create(codec::read_name(message)?, codec::read_settings(message)?))
+            Ok(Command::Create(message.log_name(2)?, codec::read_settings(message)?))
         };
         let pack = |message: &mut MessageReader<'a>| {
             Ok(Command::AppendPack(
