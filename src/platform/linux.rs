@@ -96,6 +96,15 @@ pub(super) fn futex_wake(word: &AtomicU32, n_threads: u32) -> io::Result<()> {
     Ok(())
 }
 
+#[cfg(feature = "directory")]
+pub(super) fn enlarge_stdout_pipe(n_bytes: usize) -> io::Result<()> {
+    use rustix::pipe::{fcntl_getpipe_size, fcntl_setpipe_size};
+    if fcntl_getpipe_size(io::stdout())? < n_bytes {
+        fcntl_setpipe_size(io::stdout(), n_bytes)?;
+    }
+    Ok(())
+}
+
 #[cfg(feature = "program")]
 mod server {
     use std::io;

@@ -97,6 +97,10 @@ switched! {
     /// Wakes up to `n_threads` threads that wait for the word. Fails with `Unsupported` if there is no futex.
     fn futex_wake(word: &AtomicU32, n_threads: u32) -> io::Result<()>;
 
+    /// Lets standard output hold `n_bytes` if it is a smaller pipe. Fails if it is no pipe, and with `Unsupported`.
+    #[cfg(feature = "directory")]
+    fn enlarge_stdout_pipe(n_bytes: usize) -> io::Result<()>;
+
     /// Whether the peer has half-closed. Only Linux sees that behind unread bytes.
     #[cfg(feature = "program")]
     fn has_hung_up(socket: &TcpStream) -> bool;

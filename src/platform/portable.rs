@@ -39,6 +39,11 @@ pub(super) fn start_writeback(_: &File, _: Range<u64>) -> io::Result<()> {
     Err(ErrorKind::Unsupported.into())
 }
 
+#[cfg(feature = "directory")]
+pub(super) fn enlarge_stdout_pipe(_: usize) -> io::Result<()> {
+    Err(ErrorKind::Unsupported.into())
+}
+
 /// The caller leaves a removed file to the file system instead.
 pub(super) fn is_only_handle(_: &File) -> io::Result<bool> {
     Err(ErrorKind::Unsupported.into())

@@ -40,6 +40,25 @@ fn a_slow_producers_line_is_durable_at_once() {
     assert_eq!(place.run("read").stdout, "one\ntwo\n");
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+fn only_a_long_read_that_commits_nothing_enlarges_its_pipe() {
+    let place = Place::new();
+    place.run_with("append", &b"x\n".repeat(70_000)).success();
+    let pipe_bytes = |words: &str| {
+        let mut child = place.start(words);
+        let mut output = child.stdout.take().expect("piped");
+        std::io::copy(&mut output, &mut std::io::sink()).expect("readable");
+        assert_eq!(wait(&mut child).code(), Some(0));
+        rustix::pipe::fcntl_getpipe_size(&output).expect("a pipe")
+    };
+    let usual_bytes = pipe_bytes("info");
+    assert_eq!(pipe_bytes("read"), usual_bytes.max(256 << 10));
+    assert_eq!(pipe_bytes("read --tail 10"), usual_bytes);
+    assert_eq!(pipe_bytes("read --count 10"), usual_bytes);
+    assert_eq!(pipe_bytes("read --cursor worker"), usual_bytes);
+}
+
 #[test]
 fn a_second_writer_is_rejected_and_readers_are_not() {
     let place = Place::new();

@@ -24,6 +24,7 @@ use crate::cli::reporting::output::is_reader_gone;
 use crate::cli::target::{OpenScan, ScanRequest, Target, entry_of};
 use crate::error::StableCode;
 use crate::log::{GapList, LogEntry, LogName, Offset, TopicSummary};
+use crate::platform;
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::SpanEnd;
 use crate::text::time::now_us;
@@ -31,6 +32,11 @@ use crate::text::words::offset_range;
 
 /// The pause before `--follow` polls.
 const PAUSE: Duration = Duration::from_millis(200);
+
+/// A read of so many offsets enlarges a pipe on standard output. With the usual 64 KiB, each write would wait for the
+/// pipe's reader. Shorter reads leave it alone, because the kernel limits the memory of all pipes of a user.
+const LONG_READ_OFFSETS: u64 = 1 << 16;
+const LONG_READ_PIPE_BYTES: usize = 256 << 10;
 
 pub(super) struct RecordReader<'a> {
     pub(super) source: &'a ReadSource<'a>,
@@ -131,12 +137,20 @@ impl<'a> RecordReader<'a> {
             if needs_list { source.target.logs(None).unwrap_or_default() } else { Vec::new() };
         check_evicted(source, &listed, &partitions, first_wanted);
 
+        // A cursor or a group commits what is in the pipe, so a worker that dies would lose more with a larger one. A
+        // read that follows would keep that memory for good.
+        let remaining = args.count.unwrap_or(u64::MAX);
+        let n_offsets: u64 = partitions.iter().map(|it| it.unread.end.since(it.unread.start)).sum();
+        if n_offsets.min(remaining) >= LONG_READ_OFFSETS && !args.commits() && !follows {
+            let _ = platform::enlarge_stdout_pipe(LONG_READ_PIPE_BYTES);
+        }
+
         let mut reader = RecordReader {
             source,
             partitions,
             scan: None,
             follows,
-            remaining: args.count.unwrap_or(u64::MAX),
+            remaining,
             written: Written::default(),
             start_time_us: None,
             first_wanted,
