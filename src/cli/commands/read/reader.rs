@@ -140,7 +140,8 @@ impl<'a> RecordReader<'a> {
         // A cursor or a group commits what is in the pipe, so a worker that dies would lose more with a larger one. A
         // read that follows would keep that memory for good.
         let remaining = args.count.unwrap_or(u64::MAX);
-        let n_offsets: u64 = partitions.iter().map(|it| it.unread.end.since(it.unread.start)).sum();
+        let lengths = partitions.iter().map(|it| it.unread.end.since(it.unread.start));
+        let n_offsets = lengths.fold(0, u64::saturating_add);
         if n_offsets.min(remaining) >= LONG_READ_OFFSETS && !args.commits() && !follows {
             let _ = platform::enlarge_stdout_pipe(LONG_READ_PIPE_BYTES);
         }
