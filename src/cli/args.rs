@@ -196,7 +196,7 @@ impl Cli {
             Command::Verify(args) if args.all && self.typed.has("--log") => {
                 return context.note("--all checks every log, not only the one that --log names");
             }
-            // Its source may also be Kafka, which uses `--retry-for`.
+            // A backup from Kafka uses `--retry-for` although it has no `--server`.
             Command::Backup(_) => return,
             _ => {}
         }

@@ -227,10 +227,12 @@ impl Backend for ClusterBackend {
 
     fn disk_percent(&self) -> Option<u8> {
         let peers = &self.state.peer_table;
-        // A node that is down doesn't fill its disk any further.
         let gossiped = |id| {
-            let info = peers.gossip(id).filter(|_| peers.has_recent_gossip(id))?;
-            u8::try_from(info.disk_used_percent?).ok()
+            // A node that is down doesn't fill its disk any further.
+            if !peers.has_recent_gossip(id) {
+                return None;
+            }
+            u8::try_from(peers.gossip(id)?.disk_used_percent?).ok()
         };
         let voters =
             self.member.consensus.status().members.into_iter().filter(|member| member.is_voter);

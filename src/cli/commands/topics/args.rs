@@ -141,7 +141,9 @@ impl TopicsArgs {
         match &mut self.command {
             TopicsCommand::Create(shape) | TopicsCommand::Set { shape, .. } => {
                 shape.settings.keep_only_given(typed);
-                shape.partitions = shape.partitions.filter(|_| typed.has("--partitions"));
+                if !typed.has("--partitions") {
+                    shape.partitions = None;
+                }
             }
             #[cfg(feature = "program")]
             TopicsCommand::Restore(args) => args.keep_only_given(typed),

@@ -161,7 +161,11 @@ impl RestoreArgs {
 
     /// Drops limits that come from a configuration file, since they are a server's.
     pub(crate) fn keep_only_given(&mut self, typed: &TypedFlags) {
-        self.retain_age = self.retain_age.filter(|_| typed.has("--retain-age"));
-        self.retain_bytes = self.retain_bytes.filter(|_| typed.has("--retain-bytes"));
+        if !typed.has("--retain-age") {
+            self.retain_age = None;
+        }
+        if !typed.has("--retain-bytes") {
+            self.retain_bytes = None;
+        }
     }
 }
