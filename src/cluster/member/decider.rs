@@ -23,7 +23,7 @@ use crate::log::node::replica::{Command, Extent, Replica, Round};
 use crate::log::producers::{Charge, IDLE_TIME, MAX_TABLES_BYTES, ProducerTable};
 use crate::log::{
     Catalog, Change, CursorStatus, Edit, LogError, LogId, LogName, NumberEdit, Offset,
-    ProducerEpoch, RemovalFacts, RemovalKind, SegmentInfo, StoredFeature, TopicChange,
+    ProducerEpoch, RemovalFacts, RemovalKind, SegmentInfo, StoredFeature, TimeBounds, TopicChange,
     TransactionChange, TransactionOutcome, check_batch,
 };
 use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError, TopicRules};
@@ -138,6 +138,14 @@ impl Decider {
         let next = Round { id: self.round.id + 1, after: self.round.id, commands: Vec::new() };
         self.appends.clear();
         self.compressed_batch_bytes = 0;
+        // Version 0.1.9 knows neither bounds nor columns. So bounds wait until the mark for columns has ruled it out.
+        if !self.catalog.uses(StoredFeature::ColumnBlocks) {
+            for (_, command) in &mut self.round.commands {
+                if let Command::Append(_, bounds) = command {
+                    *bounds = None;
+                }
+            }
+        }
         mem::replace(&mut self.round, next).encode()
     }
 
@@ -242,14 +250,16 @@ impl Decider {
             Records::Separate(batch) => {
                 let records = batch.records.iter().map(NewRecord::borrowed);
                 let size = check_batch(records.clone(), batch.expected_offset, next, limit)?;
-                let frames = self.frames(*id);
+                let (frames, _) = self.append_command(*id);
                 // A buffer that grows record by record is copied again and again.
                 frames.reserve(size.for_origin(origin).max_store_bytes() as usize);
                 extent.append(frames, records, origin, now_us(), limit);
             }
             Records::Storable(records) => {
                 records.check_append(next, limit)?;
-                extent.append_compressed(self.frames(*id), records, origin);
+                let (frames, bounds) = self.append_command(*id);
+                let added = extent.append_compressed(frames, records, origin);
+                *bounds = Some(bounds.unwrap_or(added).union(added));
                 if records.summary().codec.is_some() {
                     self.compressed_batch_bytes += records.bytes().len();
                 }
@@ -272,18 +282,18 @@ impl Decider {
         Ok(Outcome::Appended { first: next, is_duplicate: false })
     }
 
-    /// The frames that this round appends to a log. They take one write, and commute with its other commands except
-    /// for a join, after which they begin anew.
-    fn frames(&mut self, id: LogId) -> &mut Vec<u8> {
+    /// The frames that this round appends to a log, and the bounds of the stored batches among them. They take one
+    /// write, and commute with the round's other commands except for a join, after which they begin anew.
+    fn append_command(&mut self, id: LogId) -> (&mut Vec<u8>, &mut Option<TimeBounds>) {
         let commands = &mut self.round.commands;
         let number = *self.appends.entry(id).or_insert_with(|| {
-            commands.push((id, Command::Append(Cow::default())));
+            commands.push((id, Command::Append(Cow::default(), None)));
             commands.len() - 1
         });
-        let Command::Append(frames) = &mut commands[number].1 else {
+        let Command::Append(frames, bounds) = &mut commands[number].1 else {
             unreachable!("it was noted as an append")
         };
-        frames.to_mut()
+        (frames.to_mut(), bounds)
     }
 
     /// Adds the applier's producers to those of a tail. That reads the log only if the applier's table is incomplete.
@@ -489,7 +499,7 @@ impl Decider {
         self.tail(id).extent = extent;
         let frames = chunk.frames().to_vec().into();
         let command = if chunk.is_plain() {
-            Command::Append(frames)
+            Command::Append(frames, None)
         } else {
             Command::AppendPack(chunk.head(), frames)
         };

@@ -8,7 +8,7 @@ use super::time_index::{TimeEntry, TimeIndex};
 use super::view::View;
 use crate::log::format::checksum;
 use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::batch_times::BatchTimes;
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::{self, Access};
 use crate::log::types::{LogError, Offset};
@@ -62,8 +62,8 @@ pub(in crate::log) fn derive_entry(
                 n_bytes += record.frame_bytes;
             }
             Some(ScanItem::Batch(stored)) => {
-                match BatchTimes::of(&stored) {
-                    Some(times) => entry.add_batch(stored.batch.timestamp_us, times),
+                match TimeBounds::of(&stored) {
+                    Some(bounds) => entry.add_batch(bounds),
                     // No search may skip this batch, so that each one reports it.
                     None => entry.add(stored.batch.last_timestamp_us(), 0),
                 }

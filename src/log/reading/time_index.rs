@@ -11,7 +11,7 @@ use std::ops::Range;
 
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{DecodeError, MessageReader};
-use crate::log::format::stored_batch::batch_times::BatchTimes;
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::types::{LogError, Offset};
 
 /// A smaller log is searched in about a millisecond, and is spared the file.
@@ -60,10 +60,10 @@ impl TimeEntry {
         self.max_delay_us = self.max_delay_us.max(stored_us.saturating_sub(own_us));
     }
 
-    /// Adds the times of a stored batch, whose first record has the stored time `first_us`. The caller moves the end.
-    pub(in crate::log) fn add_batch(&mut self, first_us: u64, times: BatchTimes) {
-        self.oldest_us = self.oldest_us.min(times.oldest_us);
-        self.max_delay_us = self.max_delay_us.max(times.max_delay_us(first_us));
+    /// Adds the times of a stored batch. The caller moves the end.
+    pub(in crate::log) fn add_batch(&mut self, bounds: TimeBounds) {
+        self.oldest_us = self.oldest_us.min(bounds.oldest_us);
+        self.max_delay_us = self.max_delay_us.max(bounds.max_delay_us);
     }
 
     /// Takes in an entry that begins within this one, or at its end.

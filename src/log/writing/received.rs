@@ -10,6 +10,7 @@ use crate::log::format::frame::{self, BatchFields};
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::StoredFrame;
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::types::{CorruptReason, EntryId, LogError, Offset};
 
 /// A frame of a [`ReceivedBatch`].
@@ -48,6 +49,8 @@ pub(in crate::log) struct ReceivedBatch<'a> {
     pub(in crate::log) first_offset: Offset,
     /// The first timestamp, if a record has one. No later one is lower.
     pub(in crate::log) first_timestamp_us: Option<u64>,
+    /// The bounds that hold for all of its stored batches, if the leader has sent them.
+    pub(in crate::log) time_bounds: Option<TimeBounds>,
 }
 
 impl<'a> ReceivedBatch<'a> {
@@ -159,6 +162,7 @@ impl<'a> ReceivedBatch<'a> {
             n_lost,
             first_offset,
             first_timestamp_us,
+            time_bounds: None,
         })
     }
 

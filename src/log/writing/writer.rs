@@ -28,7 +28,7 @@ use super::batch::{BatchSize, Origin, is_displaced};
 use super::received::{Received, ReceivedBatch};
 use crate::log::format::frame::{self, BatchFields, Stamp};
 use crate::log::format::record::NewRecord;
-use crate::log::format::stored_batch::batch_times::BatchTimes;
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::format::stored_batch::sections::Sections;
 use crate::log::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::index::{ENTRY_BYTES, Index, MappedIndex};
@@ -291,17 +291,18 @@ impl Writer {
         }
         let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
         let batch = records.at(self.next, log_time_us, origin.producer, origin.transaction);
-        self.add_stored(batch, records.bytes(), records.sections(), Some(records.times));
+        let bounds = records.times.bounds(batch.timestamp_us);
+        self.add_stored(batch, records.bytes(), records.sections(), Some(bounds));
         Ok(self.end_batch(batch.offset, origin.transaction))
     }
 
-    /// Encodes a stored batch that begins at the next offset. Without its `times`, the time index has to read it later.
+    /// Encodes a stored batch that begins at the next offset. Without `bounds`, the time index has to read it later.
     fn add_stored(
         &mut self,
         batch: StoredBatch,
         compressed: &[u8],
         sections: Sections<'_>,
-        times: Option<BatchTimes>,
+        bounds: Option<TimeBounds>,
     ) {
         let stamped = StoredBatch { unsynced: self.n_unsynced(), ..batch };
         let frame = stamped.encode(compressed, sections);
@@ -310,8 +311,8 @@ impl Writer {
         self.continue_times();
         self.next = batch.end();
         self.new_times.end = self.next;
-        match times {
-            Some(times) => self.new_times.add_batch(batch.timestamp_us, times),
+        match bounds {
+            Some(bounds) => self.new_times.add_batch(bounds),
             None => self.new_times = TimeEntry::at(self.next),
         }
         self.last_timestamp_us = batch.last_timestamp_us();
@@ -354,12 +355,15 @@ impl Writer {
                     let EntryId { index: raft_index, term } =
                         batch.entry.unwrap_or(EntryId::standalone(0));
                     // Decompressing a batch for its times would hold up the appends.
-                    let is_plain = stored.batch.summary.codec.is_none();
+                    let bounds = match (batch.time_bounds, stored.batch.summary.codec) {
+                        (None, None) => TimeBounds::of(&stored),
+                        (known, _) => known,
+                    };
                     self.add_stored(
                         StoredBatch { term, raft_index, ..stored.batch },
                         stored.compressed,
                         stored.sections,
-                        if is_plain { BatchTimes::of(&stored) } else { None },
+                        bounds,
                     );
                     continue;
                 }

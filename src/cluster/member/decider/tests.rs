@@ -1,6 +1,7 @@
 //! The decisions that depend on the order within a round, on the term, or on the members.
 
 use std::path::Path;
+use std::time::Duration;
 
 use super::*;
 use crate::cluster::raft::tests::alone;
@@ -8,11 +9,13 @@ use crate::log::Edit;
 use crate::log::copies::restore::{
     ChunkHead, CopiedLog, RestoreStep, RestoredLog, Swap, VerifiedChunk,
 };
+use crate::log::node::replica::{EntryKind, WalEntry};
+use crate::log::node::wal::EntryId;
 use crate::log::producers::Claim;
 use crate::log::{
-    Change, Definition, DefinitionChange, LogEntry, LogName, LogSettings, NumberEdit,
+    Change, Definition, DefinitionChange, Log, LogEntry, LogName, LogSettings, NumberEdit,
     ProducerEpoch, ProducerStamp, SegmentInfo, SettingsChange, Successor, TransactionChange,
-    TransactionError, TransactionOutcome,
+    TransactionError, TransactionOutcome, compressed_batch,
 };
 use crate::service::ServiceError;
 use crate::service::{Batch, Producer};
@@ -106,7 +109,7 @@ async fn a_join_stands_between_the_appends_before_and_after_it() {
         NumberEdit::Join { number: 1, end: Offset(2) },
     ));
     assert!(
-        matches!(commands[1..], [Command::Append(_), middle, Command::Append(_)] if *middle == join),
+        matches!(commands[1..], [Command::Append(..), middle, Command::Append(..)] if *middle == join),
         "{commands:?}"
     );
 }
@@ -292,4 +295,35 @@ async fn the_results_of_a_change_of_logs_are_commands_in_the_order_of_all_releas
     let defined = || Command::Define(Definition::new(Some(3), []));
     let expected = [configured(), defined(), defined(), configured(), Command::Delete];
     assert_eq!(decider.round.commands, expected.map(|command| (id, command)));
+}
+
+#[tokio::test]
+async fn a_node_learns_the_times_of_compressed_batches_from_the_round_once_no_rollback_is_possible()
+{
+    for has_mark in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let mut features = vec![StoredFeature::CompressedBatches];
+        features.extend(has_mark.then_some(StoredFeature::ColumnBlocks));
+        let marks = features.into_iter().map(|it| LeaderRequest::Change(Change::Use(it)));
+        // The oldest time is in the first batch, and the greatest delay in the second.
+        let appends = [[1000, 9000], [5000, 4000], [9000, 9500]].map(|times_ms| {
+            let records = Records::Storable(Box::new(compressed_batch(&times_ms)));
+            LeaderRequest::Append { log: log(), append: Append::new(records, None) }
+        });
+        let mut decider = decider_after(dir.path(), marks.chain(appends)).await;
+        let entry = WalEntry { kind: EntryKind::Round, bytes: &decider.finish_round() };
+        let replica = &decider.replica;
+        replica.apply(EntryId { index: 0, term: TERM }, Some(entry), &mut |_| {}).unwrap();
+
+        let check = |open: &Log| {
+            assert_eq!(open.index_times(Offset(0)..Offset(6), Duration::ZERO), has_mark);
+            if has_mark {
+                assert_eq!(open.first_candidate(Offset(0), 1_000_000), Offset(6));
+                let look_up_us = open.last_candidates(1_000_001).time_to_look_up(Offset(0));
+                assert_eq!(look_up_us, Some(1_000_001 + 5_000_000));
+            }
+            Ok(())
+        };
+        replica.with_log(&replica.log(log().1).unwrap(), check).unwrap();
+    }
 }

@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn the_cache_and_flow_control_count_a_round_without_compression() {
-        let commands = vec![(LogId::default(), Command::Append(vec![7; 100_000].into()))];
+        let commands = vec![(LogId::default(), Command::Append(vec![7; 100_000].into(), None))];
         let plain = Round { id: 2, after: 1, commands }.encode();
         let compressed = compress_round(&plain).expect("it shrinks");
         for round in [compressed, plain.clone()] {

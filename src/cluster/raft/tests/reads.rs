@@ -41,7 +41,7 @@ fn with_backlog(dir: &Path) -> SharedLog {
             1,
             u64::MAX,
         );
-        let commands = vec![(LogId::default(), Command::Append(frames.into()))];
+        let commands = vec![(LogId::default(), Command::Append(frames.into(), None))];
         let round = Round { id: index, after: index - 1, commands }.encode();
         let payload = EntryPayload::Normal(Data::Entry(EntryKind::Round, round.into()));
         entries.push(Entry { log_id: id(index), payload });

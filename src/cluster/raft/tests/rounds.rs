@@ -32,6 +32,6 @@ pub(super) fn decide(replica: &Replica, batch: &Batch) -> (Bytes, Outcome) {
         1,
         u64::MAX,
     );
-    round.commands.push((LogId::default(), Command::Append(frames.into())));
+    round.commands.push((LogId::default(), Command::Append(frames.into(), None)));
     (round.encode().into(), Outcome::Appended(next))
 }

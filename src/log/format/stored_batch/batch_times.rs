@@ -7,18 +7,24 @@ use super::kafka_records::KafkaRecords;
 /// A summary of the own times of a batch's records.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct BatchTimes {
-    pub(in crate::log) oldest_us: u64,
+    oldest_us: u64,
     newest_us: u64,
     /// No record is further before the newest of those ahead of it.
     max_delay_us: u64,
 }
 
-impl BatchTimes {
-    pub(super) const EMPTY: BatchTimes =
-        BatchTimes { oldest_us: u64::MAX, newest_us: 0, max_delay_us: 0 };
+/// What the time index has to know about some stored batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TimeBounds {
+    /// No own time is older.
+    pub(in crate::log) oldest_us: u64,
+    /// No own time is further before its record's stored time.
+    pub(in crate::log) max_delay_us: u64,
+}
 
+impl TimeBounds {
     /// Reads the times without expanding the batch. Returns `None` if its records can't be read.
-    pub(in crate::log) fn of(stored: &StoredFrame<'_>) -> Option<BatchTimes> {
+    pub(in crate::log) fn of(stored: &StoredFrame<'_>) -> Option<TimeBounds> {
         let summary = &stored.batch.summary;
         let plain = decompress(summary, stored.compressed).ok()?;
         let mut records = KafkaRecords::new(&plain, summary.base_timestamp_ms);
@@ -26,8 +32,21 @@ impl BatchTimes {
         for _ in 0..summary.n_records {
             times.add(records.next_record().ok()?.timestamp_us?);
         }
-        Some(times)
+        Some(times.bounds(stored.batch.timestamp_us))
     }
+
+    /// The bounds that hold for the batches of both.
+    pub(crate) fn union(self, other: TimeBounds) -> TimeBounds {
+        TimeBounds {
+            oldest_us: self.oldest_us.min(other.oldest_us),
+            max_delay_us: self.max_delay_us.max(other.max_delay_us),
+        }
+    }
+}
+
+impl BatchTimes {
+    pub(super) const EMPTY: BatchTimes =
+        BatchTimes { oldest_us: u64::MAX, newest_us: 0, max_delay_us: 0 };
 
     #[inline(always)]
     pub(super) fn add(&mut self, own_us: u64) {
@@ -36,8 +55,9 @@ impl BatchTimes {
         self.max_delay_us = self.max_delay_us.max(self.newest_us - own_us);
     }
 
-    /// How far at most an own time is before its stored time, if the first record is stored with `first_us`.
-    pub(in crate::log) fn max_delay_us(self, first_us: u64) -> u64 {
-        self.max_delay_us.max(first_us.saturating_sub(self.oldest_us))
+    /// The bounds of the batch, if its first record is stored with `first_us`.
+    pub(in crate::log) fn bounds(self, first_us: u64) -> TimeBounds {
+        let max_delay_us = self.max_delay_us.max(first_us.saturating_sub(self.oldest_us));
+        TimeBounds { oldest_us: self.oldest_us, max_delay_us }
     }
 }

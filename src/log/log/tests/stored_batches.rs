@@ -127,6 +127,15 @@ impl Sample {
     }
 }
 
+/// A batch of zstd whose records have these times.
+#[cfg(feature = "program")]
+pub(crate) fn compressed_batch(times_ms: &[u64]) -> StorableRecords {
+    let random = &mut Random::new(1);
+    let with_time = |&timestamp_ms| Produced { timestamp_ms, ..record(random, 0, 1) };
+    let records = Vec::from_iter(times_ms.iter().map(with_time));
+    Sample::of(&records, Some(BatchCodec::Zstd), None).compressed.unwrap()
+}
+
 fn borrowed(record: &Record) -> NewRecord<'_> {
     NewRecord {
         key: record.key.as_deref(),

@@ -16,6 +16,7 @@ use crate::log::catalog::{Catalog, Checkpoint, Edit, Extent, LogEntry, StoredLog
 use crate::log::copies::restore::VerifiedChunk;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::log::Log;
 use crate::log::log::producers::{ProducerBudget, ProducerTable, TableCopy};
 use crate::log::node::wal::Boundary;
@@ -91,7 +92,10 @@ impl Replica {
             // The caller also takes each call for progress, or a round with many new logs would look like a stalled
             // disk.
             if command.creates_log()
-                || matches!(command, Command::Append(_) | Command::AppendPack(..) | Command::Delete)
+                || matches!(
+                    command,
+                    Command::Append(..) | Command::AppendPack(..) | Command::Delete
+                )
             {
                 changed(*log);
             }
@@ -202,7 +206,9 @@ impl Replica {
 
         let name = &log.name;
         match command {
-            Command::Append(frames) => self.append(&log, entry, frames, source, buffer)?,
+            Command::Append(frames, bounds) => {
+                self.append(&log, entry, frames, *bounds, source, buffer)?
+            }
             Command::AppendPack(head, frames) => {
                 self.append_pack(&log, VerifiedChunk::new(*head, frames.to_vec())?)?
             }
@@ -240,12 +246,14 @@ impl Replica {
         log: &Arc<AppliedLog>,
         entry: EntryId,
         frames: &[u8],
+        time_bounds: Option<TimeBounds>,
         source: FrameSource,
         buffer: &mut WriteBuffer,
     ) -> Result<(), LogError> {
         self.with_log(log, |open| {
             let appended = log.producers.with_table(open, |producers| {
-                let received = ReceivedBatch::of_round(frames, Some(entry), source)?;
+                let mut received = ReceivedBatch::of_round(frames, Some(entry), source)?;
+                received.time_bounds = time_bounds;
                 open.append_received(&received, buffer)?;
                 debug_assert_eq!(
                     log.extent().append_offset.plus(received.size.n_records),

@@ -34,7 +34,7 @@ pub(crate) fn compress_round(plain: &[u8]) -> Option<Vec<u8>> {
     let appends = round
         .commands
         .iter()
-        .any(|(_, it)| matches!(it, Command::Append(_) | Command::AppendPack(..)));
+        .any(|(_, it)| matches!(it, Command::Append(..) | Command::AppendPack(..)));
     if creates_log || !appends || plain.len() > MAX_PLAIN_BYTES {
         return None;
     }

@@ -770,7 +770,7 @@ fn after_replay(
         last_round = round.id;
         for command in round.commands.into_iter().filter(|(log, _)| *log == LogId::default()) {
             match command.1 {
-                Command::Append(frames) => {
+                Command::Append(frames, _) => {
                     let batch = ReceivedBatch::of_round(&frames, None, FrameSource::Foreign)?;
                     summary.next_offset = batch.first_offset.plus(batch.size.n_records);
                 }

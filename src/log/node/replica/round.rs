@@ -15,9 +15,13 @@ use crate::log::format::message::{
     DecodeError, FIXED_64_FIELD_BYTES, MALFORMED, MessageReader, MessageWriter, field_bytes,
 };
 use crate::log::format::record::NewRecord;
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::format::stored_batch::{StorableRecords, StoredBatch};
 use crate::log::types::{CatalogError, LogId, LogName, Offset};
 use crate::log::writing::batch::Origin;
+
+/// The encoded size of an append's [`TimeBounds`]: a tag of two bytes, a length, and two numbers.
+const TIME_BOUNDS_BYTES: usize = 3 + 2 * FIXED_64_FIELD_BYTES;
 
 /// The commands that the leader has decided together.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,8 +36,9 @@ pub(crate) struct Round<'a> {
 /// A change of one log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Command<'a> {
-    /// The frames of one or more batches. After a command that marks stored batches, some may be such.
-    Append(Cow<'a, [u8]>),
+    /// The frames of one or more batches. After a command that marks stored batches, some may be such. Their
+    /// bounds, if the command has them, spare each node from reading their records for its time index.
+    Append(Cow<'a, [u8]>, Option<TimeBounds>),
     /// The new lowest offset.
     Trim(Offset),
     Create(LogName, LogSettings),
@@ -132,13 +137,22 @@ impl<'a> Command<'a> {
     /// The encoded size of an `Append`, including its log's id; `None` for other commands. Knowing the size in advance
     /// lets `encode` copy the frames only once.
     fn append_bytes(&self) -> Option<usize> {
-        let Command::Append(frames) = self else { return None };
-        Some(FIXED_64_FIELD_BYTES + field_bytes(frames.len()))
+        let Command::Append(frames, bounds) = self else { return None };
+        let bounds_bytes = if bounds.is_some() { TIME_BOUNDS_BYTES } else { 0 };
+        Some(FIXED_64_FIELD_BYTES + field_bytes(frames.len()) + bounds_bytes)
     }
 
     fn write(&self, message: &mut MessageWriter) {
         match self {
-            Command::Append(frames) => message.bytes(2, frames),
+            Command::Append(frames, bounds) => {
+                message.bytes(2, frames);
+                if let Some(bounds) = bounds {
+                    message.message(27, |message| {
+                        message.fixed_64(1, bounds.oldest_us);
+                        message.fixed_64(2, bounds.max_delay_us);
+                    });
+                }
+            }
             Command::Trim(lowest) => message.optional_number(3, Some(lowest.0)),
             Command::Create(name, settings) => message.message(4, |message| {
                 message.bytes(2, name.as_str().as_bytes());
@@ -162,6 +176,16 @@ impl<'a> Command<'a> {
     }
 
     fn read(message: &mut MessageReader<'a>) -> Result<Command<'a>, DecodeError> {
+        if let Some(frames) = message.bytes(2)? {
+            let bounds = message.message(27, |message| {
+                Ok(TimeBounds {
+                    oldest_us: message.fixed_64(1)?,
+                    max_delay_us: message.fixed_64(2)?,
+                })
+            })?;
+            return Ok(Command::Append(frames.into(), bounds));
+        }
+
         let create = |message: &mut MessageReader<'a>| {
             Ok(Command::Create(message.log_name(2)?, codec::read_settings(message)?))
         };
@@ -175,7 +199,6 @@ impl<'a> Command<'a> {
         let log = LogName::default;
 
         let fields = [
-            message.bytes(2)?.map(|frames| Command::Append(frames.into())),
             message.optional_number(3)?.map(|lowest| Command::Trim(Offset(lowest))),
             message.message(4, create)?,
             message.message(5, codec::read_settings)?.map(Command::Configure),
@@ -295,13 +318,13 @@ impl Extent {
         }
     }
 
-    /// Like [`Extent::append`], for a batch that is stored as it came.
+    /// Like [`Extent::append`], for a batch that is stored as it came. Returns the bounds of its times.
     pub(crate) fn append_compressed(
         &mut self,
         frames: &mut Vec<u8>,
         records: &StorableRecords,
         origin: Origin,
-    ) {
+    ) -> TimeBounds {
         let start = self.append_offset;
         let batch = records.at(start, self.last_timestamp_us, origin.producer, origin.transaction);
         // See `append` for `unsynced`.
@@ -311,5 +334,6 @@ impl Extent {
         frame.iter().for_each(|part| frames.extend_from_slice(part));
         self.append_offset = batch.end();
         self.last_timestamp_us = batch.last_timestamp_us();
+        records.times.bounds(batch.timestamp_us)
     }
 }

@@ -107,7 +107,7 @@ impl<'a> WalEntry<'a> {
         let mut growth = Growth::default();
         for (_, command) in plain.to_round(0).unwrap_or_default().commands {
             match command {
-                Command::Append(frames) => {
+                Command::Append(frames, _) => {
                     growth.frame_bytes += frames.len() as u64;
                     growth.index_bytes += count_in_stored_batches(&frames) * ENTRY_BYTES;
                 }
@@ -141,7 +141,7 @@ impl PlainEntry<'_> {
         let entry = WalEntry { kind: self.kind, bytes: &self.bytes };
         let command = match entry.kind {
             EntryKind::Round => return Round::decode(entry.bytes),
-            EntryKind::Frames => Some(Command::Append(entry.bytes.into())),
+            EntryKind::Frames => Some(Command::Append(entry.bytes.into(), None)),
             EntryKind::LogStart => Some(Command::Trim(entry.offsets::<1>().ok_or(MALFORMED)?[0])),
             EntryKind::Void => None,
         };

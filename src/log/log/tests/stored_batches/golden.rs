@@ -13,9 +13,9 @@ use crate::log::catalog::access::{
 };
 use crate::log::catalog::{Baseline, Baselines, Catalog, Checkpoint, Edit, codec, tail};
 use crate::log::format::pack::{HEAD_BYTES, PackHead, split_frame};
-use crate::log::node::replica::Round;
+use crate::log::node::replica::{Command, Round};
 use crate::log::node::wal::Boundary;
-use crate::log::{LogId, PackOptions, StoredFeature, StoredFrame};
+use crate::log::{LogId, PackOptions, StoredFeature, StoredFrame, TimeBounds};
 
 fn golden(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/data").join(name)
@@ -84,6 +84,15 @@ fn a_small_uncompressed_batch_and_its_mark_are_written_and_read_as_ever() {
 #[test]
 fn the_mark_of_columns_is_written_and_read_as_ever() {
     compare_mark("columns-mark", StoredFeature::ColumnBlocks);
+}
+
+#[test]
+fn the_time_bounds_of_an_append_are_written_and_read_as_ever() {
+    let bounds = TimeBounds { oldest_us: FIRST_TIME_MS * 1000, max_delay_us: 7000 };
+    let append = Command::Append(fs::read(golden("small-batch")).unwrap().into(), Some(bounds));
+    let round = Round { id: 1, after: 0, commands: vec![(LogId::default(), append)] };
+    compare("round-with-time-bounds", &round.encode());
+    assert_eq!(Round::decode(&round.encode()).as_ref(), Ok(&round));
 }
 
 fn compare_uncompressed_batch(name: &str, n_records: u8) {

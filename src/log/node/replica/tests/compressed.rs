@@ -32,7 +32,7 @@ fn entry(bytes: &[u8]) -> WalEntry<'_> {
 }
 
 fn round_of(frames: Vec<u8>) -> Vec<u8> {
-    let commands = vec![(LogId::default(), Command::Append(frames.into()))];
+    let commands = vec![(LogId::default(), Command::Append(frames.into(), None))];
     Round { id: 1, after: 0, commands }.encode()
 }
 

@@ -131,7 +131,7 @@ pub(super) fn append_by(
         next + 1,
         u64::MAX,
     );
-    (log, Command::Append(frames.into()))
+    (log, Command::Append(frames.into(), None))
 }
 
 pub(super) fn create(log: LogId, name: &str) -> (LogId, Command<'static>) {
@@ -172,7 +172,7 @@ fn random_command(model: &Model, random: &mut Random) -> (LogId, Command<'static
 fn execute(model: &mut Model, id: LogId, command: &Command<'_>) {
     let log = model.entry(id).or_default();
     match command {
-        Command::Append(frames) => {
+        Command::Append(frames, _) => {
             let n_records = frames.windows(8).filter(|bytes| *bytes == b" of log ").count() as u64;
             let next = log.lowest + log.values.len() as u64;
             log.values.extend((next..next + n_records).map(|offset| value_at(id, offset)));

@@ -69,7 +69,7 @@ impl Updates {
             self.history.rounds.len() as u64,
             u64::MAX,
         );
-        self.history.push(vec![(LOG, Command::Append(frames.into()))]);
+        self.history.push(vec![(LOG, Command::Append(frames.into(), None))]);
         self.records.extend(batch);
     }
 

@@ -66,7 +66,7 @@ impl Script {
             u64::MAX,
         );
         self.records.push(number);
-        self.push(Command::Append(frames.into()))
+        self.push(Command::Append(frames.into(), None))
     }
 
     /// Joins a transaction and appends one record in it. Returns its number.
