@@ -123,8 +123,10 @@ class Pipeline:
         names = set()
         for record in self.reader.consume(100, 0.05):
             offset, name = record.value().decode().split()
-            assert int(offset) == len(self.copied[record.partition()]), f"NOT COPIED ONCE: {offset}, {self.copied}"
-            self.copied[record.partition()].append(int(offset))
+            copied = self.copied[record.partition()]
+            place = f"{name} has copied {offset} to {record.offset()} in partition {record.partition()}"
+            assert int(offset) == len(copied), f"NOT COPIED ONCE: {place}, after {self.copied}"
+            copied.append(int(offset))
             names.add(name)
         return names
 

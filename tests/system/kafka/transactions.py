@@ -13,6 +13,7 @@ from broker import (
     ISOLATION_LEVELS,
     KAFKAJS,
     PLATFORMATIC,
+    QUICK,
     ROOT,
     WAIT,
     admin_client,
@@ -20,6 +21,7 @@ from broker import (
     produce,
     result,
     server,
+    take,
     transactional_producer,
 )
 from confluent_kafka.admin import NewTopic
@@ -193,3 +195,21 @@ def check_quix_streams_counts_exactly_once() -> None:
                 finally:
                     process.kill()
         assert run(kcat("totals")).split() == expected
+
+
+def check_a_rebalance_does_not_reset_a_partition_that_waits_for_a_transaction() -> None:
+    with server():
+        for topic in "input", "other":
+            produce(topic, [{"value": b"v"}] * 3)
+        producer = transactional_producer("copier")
+        with consumer("copiers", enable_auto_commit=False, **QUICK) as successor:
+            producer.begin_transaction()
+            offsets = [ck.TopicPartition("input", 0, 2)]
+            producer.send_offsets_to_transaction(offsets, successor.consumer_group_metadata(), WAIT)
+            successor.incremental_assign([ck.TopicPartition("input", 0)])
+            for _ in range(3):
+                successor.incremental_assign([ck.TopicPartition("other", 0, 0)])
+                assert {record.topic() for record in take(successor, 3)} == {"other"}, "RESET to the start"
+                successor.incremental_unassign([ck.TopicPartition("other", 0)])
+            producer.commit_transaction(WAIT)
+            assert take(successor, 1)[0].offset() == 2, "RESET to the start"

@@ -19,6 +19,11 @@ use crate::wire::kafka::writer::Writer;
 /// The offset that kafkajs commits to move a group to the start of a partition.
 const EARLIEST: i64 = -2;
 
+/// The offset that goes with `UNSTABLE_OFFSET_COMMIT`: librdkafka's value for "ask for the committed offset". If its
+/// assignment changes while it waits, that client continues from this offset in spite of the error. With Kafka's -1, it
+/// would apply `auto.offset.reset`, and so repeat or skip records.
+const ASK_AGAIN: i64 = -1000;
+
 /// A cursor's new state. `None` deletes the cursor.
 pub(super) type Update = Option<CursorUpdate>;
 
@@ -212,9 +217,11 @@ fn fetch_group(
                 Some(topic) => offset_of(catalog, group, (topic, index), requires_stable),
                 None => Ok(None),
             });
-            let cursor = found.as_ref().ok().copied().flatten();
-            let (offset, note) =
-                cursor.map_or((-1, ""), |cursor| (cursor.offset.0.cast_signed(), &cursor.note));
+            let (offset, note) = match &found {
+                Ok(Some(cursor)) => (cursor.offset.0.cast_signed(), cursor.note.as_str()),
+                Err(failure) if failure.code == code::UNSTABLE_OFFSET_COMMIT => (ASK_AGAIN, ""),
+                Ok(None) | Err(_) => (-1, ""),
+            };
             out.i32(index).i64(offset).since(5, |epoch| epoch.i32(-1)).string(note);
             out.outcome(format_args!("{group_resource}, {}", FailedResource::Topic(&name)), &found)
         })
