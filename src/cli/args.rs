@@ -166,7 +166,7 @@ impl Cli {
     /// Names the variables for limits that only `serve` follows. With them, a script's `append` would remove records.
     pub(crate) fn note_ignored_variables(&self, context: &Context) {
         let is_set = |name: &str| env::var_os(name).is_some_and(|value| !value.is_empty());
-        if matches!(self.command, Command::Append(..)) && self.command.uses_segments() {
+        if matches!(self.command, Command::Append(_)) && self.command.uses_segments() {
             let limits = [
                 ("PROGLOG_RETAIN_BYTES", "--retain-bytes"),
                 ("PROGLOG_RETAIN_AGE", "--retain-age"),
@@ -202,8 +202,7 @@ impl Cli {
         }
         if self.command.server_mut().is_some_and(|it| it.server.is_none()) {
             let mut flags = LOGIN_FLAGS.to_vec();
-            if !matches!(self.command, Command::Append(..)) && !self.typed.has("--schema-registry")
-            {
+            if !matches!(self.command, Command::Append(_)) && !self.typed.has("--schema-registry") {
                 flags.push("--retry-for");
             }
             self.typed.note_no_effect(&flags, "without --server", context);
@@ -262,7 +261,7 @@ impl Command {
     pub(crate) const fn keeps_to_one_log(&self) -> bool {
         matches!(
             self,
-            Command::Append(..)
+            Command::Append(_)
                 | Command::Read(_)
                 | Command::DumpIndex(_)
                 | Command::Info(_)
@@ -300,7 +299,7 @@ impl Command {
     /// What a command that works on one log does with `--topic`, as the end of a sentence.
     pub(crate) const fn use_of_topic(&self) -> &'static str {
         match self {
-            Command::Append(..) => "each record goes to its own partition",
+            Command::Append(_) => "each record goes to its own partition",
             Command::Read(_) => "all partitions are read",
             Command::Truncate(_) => "all partitions are truncated",
             Command::Verify(_) => "all partitions are checked",
@@ -313,7 +312,7 @@ impl Command {
     pub(crate) const fn muted_warnings(&self) -> Option<&'static str> {
         match self {
             // These commands print notes about recovery themselves.
-            Command::Append(..) | Command::Truncate(_) => Some(RECOVERY),
+            Command::Append(_) | Command::Truncate(_) => Some(RECOVERY),
             // Nobody rolls a throwaway server back to an earlier release.
             Command::Server(command) if command.is_dev() => Some(ROLLBACK),
             _ => None,

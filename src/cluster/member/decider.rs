@@ -138,7 +138,7 @@ impl Decider {
         let next = Round { id: self.round.id + 1, after: self.round.id, commands: Vec::new() };
         self.appends.clear();
         self.compressed_batch_bytes = 0;
-        // Version 0.1.9 knows neither bounds nor columns. So bounds wait until the mark for columns has ruled it out.
+        // Version 0.1.9 can't read bounds, so they are sent only once the mark for columns has ruled out a rollback.
         if !self.catalog.uses(StoredFeature::ColumnBlocks) {
             for (_, command) in &mut self.round.commands {
                 if let Command::Append(_, bounds) = command {
@@ -282,8 +282,8 @@ impl Decider {
         Ok(Outcome::Appended { first: next, is_duplicate: false })
     }
 
-    /// The frames that this round appends to a log, and the bounds of the stored batches among them. They take one
-    /// write, and commute with the round's other commands except for a join, after which they begin anew.
+    /// The frames that this round appends to a log, and the bounds of the stored batches among them. The frames take
+    /// one write, and commute with the round's other commands except for a join, after which they begin anew.
     fn append_command(&mut self, id: LogId) -> (&mut Vec<u8>, &mut Option<TimeBounds>) {
         let commands = &mut self.round.commands;
         let number = *self.appends.entry(id).or_insert_with(|| {

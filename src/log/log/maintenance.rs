@@ -619,7 +619,7 @@ impl Log {
 }
 
 /// Completes a log's time index with the records whose times the writer hasn't seen: those of an earlier writer that
-/// was killed or kept no index, and those in stored batches.
+/// was killed or kept no index, and those in compressed batches that came without their bounds.
 impl Log {
     /// Reads the records in `offsets` that the index lacks, for about as long as `budget` allows, and saves the index.
     /// `offsets` begins at the log start offset. Returns whether no work is left.

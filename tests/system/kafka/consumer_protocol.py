@@ -148,6 +148,10 @@ def check_exactly_once_while_members_and_the_leader_are_killed() -> None:
     with cluster("proglog", *flags) as nodes, consumer("r", bootstrap_servers=nodes.all("kafka"), **QUICK) as reader:
         for topic in "input", "output":
             create(nodes.all("kafka"), topic)
+        # With committed offsets, no worker has to look up the start of a partition in the middle of a rebalance.
+        with consumer("copiers", bootstrap_servers=nodes.all("kafka"), **QUICK) as outsider:
+            starts = [ck.TopicPartition("input", number, 0) for number in range(N_PARTITIONS)]
+            outsider.commit(offsets=starts, asynchronous=False)
         pipeline = Pipeline(nodes.all("kafka"), reader)
         try:
             for name in "acb":

@@ -19,8 +19,8 @@ use crate::wire::kafka::writer::Writer;
 /// The offset that kafkajs commits to move a group to the start of a partition.
 const EARLIEST: i64 = -2;
 
-/// The offset that goes with `UNSTABLE_OFFSET_COMMIT`: librdkafka's value for "ask for the committed offset". If its
-/// assignment changes while it waits, that client continues from this offset in spite of the error. With Kafka's -1, it
+/// The offset that goes with `UNSTABLE_OFFSET_COMMIT`: librdkafka's value for "ask for the committed offset". That
+/// client continues from this offset in spite of the error, if its assignment has changed meanwhile. With Kafka's -1, it
 /// would apply `auto.offset.reset`, and so repeat or skip records.
 const ASK_AGAIN: i64 = -1000;
 
