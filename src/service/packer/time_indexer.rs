@@ -1,5 +1,5 @@
-//! Keeps the time indexes of a server's logs complete. That is mostly cheap, but old records and stored batches have to
-//! be read, so the work gets only a small share of each tick.
+//! Keeps the time indexes of a server's logs complete. That is mostly cheap, but records whose times the writer
+//! hasn't seen have to be read, so the work gets only a small share of each tick.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
