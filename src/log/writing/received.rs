@@ -97,8 +97,7 @@ impl<'a> ReceivedBatch<'a> {
         let mut last: Option<(Offset, BatchFields)> = None;
         let mut first_timestamp_us = None;
         let mut last_timestamp_us = 0;
-        let mut has_producers = false;
-        let mut n_lost = 0;
+        let (mut has_producers, mut n_lost) = (false, 0);
 
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
