@@ -136,8 +136,12 @@ impl Guarded {
     }
 
     pub(crate) fn login_at(&self, address: &str, who: &str) -> Connection {
-        let mut connection = Connection::to(address);
-        connection.call(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
+        // A node closes the connection until a quorum has confirmed its stored rules. Clients then connect again.
+        let mut connection = until("the server accepts a handshake", || {
+            let mut connection = Connection::to(address);
+            connection.send(api::SASL_HANDSHAKE, 1, &Fields::default().string("PLAIN"));
+            connection.try_receive().map(|_| connection)
+        });
         let plain = Fields::default().bytes(format!("\0\0{}", self.token(who)).as_bytes());
         assert_eq!(connection.call(api::SASL_AUTHENTICATE, 0, &plain).outcome(), Ok(()));
         connection
