@@ -95,7 +95,7 @@ pub(in crate::log) const fn is_displaced(arrival_us: u64, stored_us: u64) -> boo
 }
 
 /// The size of a batch, which determines the space that it needs.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct BatchSize {
     pub(in crate::log) n_records: u64,
     /// How many of the records are in stored batches, and so have no frame of their own.

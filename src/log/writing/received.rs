@@ -90,14 +90,14 @@ impl<'a> ReceivedBatch<'a> {
         let index = entry.map_or(0, |entry| entry.index);
         let rejected = |reason: String| LogError::EntryRefused { index, reason };
         let is_one_batch = kind == Kind::Entry;
-        let mut size =
-            BatchSize { n_records: 0, n_stored: 0, content_bytes: 0, max_content_bytes: 0 };
+        let mut size = BatchSize::default();
         let mut first_offset = None;
         // The offset and the batch fields of the last record.
         let mut last: Option<(Offset, BatchFields)> = None;
         let mut first_timestamp_us = None;
         let mut last_timestamp_us = 0;
-        let (mut has_producers, mut n_lost) = (false, 0);
+        let mut has_producers = false;
+        let mut n_lost = 0;
 
         let mut rest = frames;
         while let Some((bytes, after)) = split_frame(rest) {
