@@ -51,6 +51,19 @@ pub(super) fn batches(seed: u64, n_records: usize) -> Vec<Vec<Record>> {
 }
 
 #[test]
+fn the_first_batch_sets_the_mark_for_columns_unless_a_rollback_has_to_stay_possible() {
+    for flags in [&[][..], &["--compatible-with=0.1.9"]] {
+        let broker = Broker::start_with(flags);
+        let mut producer = broker.connect();
+        producer.create_topic(TOPIC, 1, &[]).expect("created");
+        producer.produce(TOPIC, &batch_of(&batches(1, 20)[0], ZSTD).encode()).expect("stored");
+        let dir = broker.0.log_dir(0);
+        assert!(has_stored_batches(&dir));
+        assert_eq!(uses_feature(&dir, "ColumnBlocks"), flags.is_empty());
+    }
+}
+
+#[test]
 fn every_interface_and_a_backup_have_the_same_records_as_without_stored_batches() {
     let views = [&[][..], &["--no-kafka-fetch-compression"][..]].map(|flags| {
         let broker = Broker::start_with(flags);

@@ -517,8 +517,22 @@ pub(super) fn fits(
 
 /// Makes the catalog say durably that logs have stored batches of this kind. Returns `false` if it can't say so yet.
 pub(super) async fn enable(call: &Call<'_>, kind: BatchKind) -> bool {
-    let backend = &call.set.backend;
+    // The first compressed batch also sets the mark for columns, as the packer would within a second. Until then,
+    // rounds lack the times of their batches, and each node has to decompress those again.
     let feature = StoredFeature::of_batch(kind);
+    let backend = &call.set.backend;
+    if kind == BatchKind::Compressed
+        && backend.cached_catalog().is_some_and(|catalog| !catalog.uses(feature))
+        && backend.table().may_store(StoredFeature::ColumnBlocks)
+    {
+        mark(call, StoredFeature::ColumnBlocks).await;
+    }
+    mark(call, feature).await
+}
+
+/// Puts a feature into use, and returns whether its mark is durable.
+async fn mark(call: &Call<'_>, feature: StoredFeature) -> bool {
+    let backend = &call.set.backend;
     if backend.cached_catalog().is_some_and(|catalog| catalog.uses(feature))
         && backend.is_catalog_durable()
     {
