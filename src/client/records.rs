@@ -452,6 +452,7 @@ impl Client {
             is_compressed: response.compressed,
             needs_compression: response.from_batches,
             count: response.counted_bytes,
+            time_bounds: None,
             segment: response.segment_offset.map(Offset),
             blocks: Vec::new(),
         })

@@ -15,7 +15,9 @@ use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::peer_table::MAX_SILENCE;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::{Checkpoint, Extent, LogCopy, Replica};
-use crate::log::{Catalog, Frames, LogEntry, LogError, LogId, Offset, Outcomes, StoredFeature};
+use crate::log::{
+    Catalog, Frames, LogEntry, LogError, LogId, Offset, Outcomes, StoredFeature, TimeBounds,
+};
 use crate::wire::channel::Channel;
 use crate::wire::peers::peers_client::PeersClient;
 use crate::wire::peers::{self, FramesRequest, OutcomesRequest, Route};
@@ -342,6 +344,9 @@ impl From<Frames> for peers::Frames {
             counted_bytes: frames.count,
             has_batches: frames.has_batches,
             ends_segment: frames.ends_segment,
+            time_bounds: frames.time_bounds.map(|TimeBounds { oldest_us, max_delay_us }| {
+                peers::TimeBounds { oldest_us, max_delay_us }
+            }),
             producers: Default::default(),
             unconfirmed_tag: None,
         }
@@ -362,6 +367,9 @@ impl From<peers::Frames> for Frames {
             count: frames.counted_bytes,
             has_batches: frames.has_batches,
             ends_segment: frames.ends_segment,
+            time_bounds: frames.time_bounds.map(|peers::TimeBounds { oldest_us, max_delay_us }| {
+                TimeBounds { oldest_us, max_delay_us }
+            }),
             ..Frames::default()
         }
     }
@@ -500,6 +508,13 @@ mod tests {
 
     use super::super::local_member::tests::leaderless;
     use super::*;
+
+    #[test]
+    fn the_bounds_of_times_reach_the_peer() {
+        let time_bounds = Some(TimeBounds { oldest_us: 7, max_delay_us: 3 });
+        let sent = peers::Frames::from(Frames { time_bounds, ..Frames::default() });
+        assert_eq!(Frames::from(sent).time_bounds, time_bounds);
+    }
 
     #[tokio::test]
     async fn a_fetch_ends_when_its_peer_reports_a_stalled_disk() {

@@ -9,6 +9,7 @@ use super::view::View;
 use crate::log::format::frame::{self, BatchFields};
 use crate::log::format::pack::ONLY_GAPS;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
+use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
 use crate::log::index::ENTRY_BYTES;
 use crate::log::reading::pack_status::PackStatus;
@@ -83,6 +84,8 @@ pub(crate) struct Frames {
     /// What they count towards size limits, if they come from a pack or from stored batches. A copy then writes them
     /// into a pack, which inherits this. Otherwise they count their size.
     pub(crate) count: Option<u64>,
+    /// The bounds of their times, if the source's time index covers all of them.
+    pub(crate) time_bounds: Option<TimeBounds>,
     /// The base offset of their segment, if the source tells it.
     pub(crate) segment: Option<Offset>,
     /// Whether this process has read them from a directory, and so has verified their checksums itself.
@@ -123,9 +126,13 @@ impl Frames {
         form: FrameForm,
         collector: Option<&mut BlockCollector>,
     ) -> Result<Frames, LogError> {
-        let mut scan = Scan::with_tombstones(view, range.start)?;
-        let previous_tag = tag_before(view, range.start)?;
-        Ok(Frames { previous_tag, ..Frames::collect(&mut scan, range, form, collector)? })
+        // The index is loaded first, since a later entry may leave out records that compaction has removed meanwhile.
+        let times = view.time_index();
+        let start = range.start;
+        let mut scan = Scan::with_tombstones(view, start)?;
+        let previous_tag = tag_before(view, start)?;
+        let frames = Frames::collect(&mut scan, range, form, collector)?;
+        Ok(Frames { previous_tag, time_bounds: times.bounds_of(start..frames.end()), ..frames })
     }
 
     /// Reads with a scan that returns tombstones and is at the range's start. Leaves out [`Frames::previous_tag`].

@@ -60,7 +60,7 @@ impl TimeEntry {
         self.max_delay_us = self.max_delay_us.max(stored_us.saturating_sub(own_us));
     }
 
-    /// Adds the times of a stored batch. The caller moves the end.
+    /// Adds the times of several records. The caller moves the end.
     pub(in crate::log) fn add_batch(&mut self, bounds: TimeBounds) {
         self.oldest_us = self.oldest_us.min(bounds.oldest_us);
         self.max_delay_us = self.max_delay_us.max(bounds.max_delay_us);
@@ -143,6 +143,15 @@ impl TimeIndex {
             offsets.start = offsets.start.max(entry.end);
         }
         (!offsets.is_empty()).then_some(offsets)
+    }
+
+    /// The bounds of the records at these offsets. `None` unless each offset has an entry.
+    pub(in crate::log) fn bounds_of(&self, offsets: Range<Offset>) -> Option<TimeBounds> {
+        let entries =
+            self.entries.iter().filter(|it| it.start < offsets.end && offsets.start < it.end);
+        let oldest_us = entries.clone().map(|it| it.oldest_us).min()?;
+        let max_delay_us = entries.map(|it| it.max_delay_us).max()?;
+        self.first_hole(offsets).is_none().then_some(TimeBounds { oldest_us, max_delay_us })
     }
 
     /// The first offsets from `from` on that have no record with an own time before `until_us`.
@@ -275,6 +284,13 @@ mod tests {
             }
             let decoded = TimeIndex::decode(&index.encode().expect("bytes"));
             prop_assert_eq!(decoded.as_ref(), Some(&index));
+
+            let copied = from as usize..(from as usize + 5).min(300);
+            let exact = entry(&own_times, copied);
+            if let Some(bounds) = index.bounds_of(exact.start..exact.end) {
+                prop_assert!(bounds.oldest_us <= exact.oldest_us);
+                prop_assert!(bounds.max_delay_us >= exact.max_delay_us);
+            }
 
             let end = end_of_search(&index, 300, until_us);
             let excluded = index.first_excluded(Offset(from), until_us).unwrap_or_default();

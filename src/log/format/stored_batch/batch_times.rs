@@ -13,13 +13,13 @@ pub(in crate::log) struct BatchTimes {
     max_delay_us: u64,
 }
 
-/// What the time index has to know about some stored batches.
+/// What the time index has to know about some records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TimeBounds {
     /// No own time is older.
-    pub(in crate::log) oldest_us: u64,
+    pub(crate) oldest_us: u64,
     /// No own time is further before its record's stored time.
-    pub(in crate::log) max_delay_us: u64,
+    pub(crate) max_delay_us: u64,
 }
 
 impl TimeBounds {

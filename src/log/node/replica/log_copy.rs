@@ -7,6 +7,8 @@ use std::sync::Arc;
 use crate::log::copies::receiver::Receiver;
 use crate::log::log::Log;
 use crate::log::reading::frames::{FrameForm, Frames};
+use crate::log::reading::own_times::mark_before;
+use crate::log::reading::time_index::TimeEntry;
 use crate::log::system::dir::LogDir;
 use crate::log::types::{LogError, Offset};
 
@@ -18,6 +20,8 @@ pub(crate) struct LogCopy {
     pub(super) offsets: Range<Offset>,
     /// The log's stable offset in the snapshot.
     pub(super) stable: Offset,
+    /// What the source has told about the times of the copied records, so that this node needn't read them again.
+    pub(super) times: Vec<TimeEntry>,
 }
 
 impl LogCopy {
@@ -50,13 +54,20 @@ impl LogCopy {
 
     pub(crate) fn append(&mut self, frames: &Frames) -> Result<(), LogError> {
         debug_assert!(!self.is_stale_for(frames), "the copy would keep keys that are deleted");
+        let mut entry = TimeEntry::at(self.receiver.next());
         // The peer's active segment is compressed here, too. The peer will soon pack it, whereas this node packs
         // nothing until all logs are copied.
         if self.receiver.compresses {
-            self.receiver.append_packed(frames)
+            self.receiver.append_packed(frames)?;
         } else {
-            self.receiver.append(frames)
+            self.receiver.append(frames)?;
         }
+        if let Some(bounds) = frames.time_bounds {
+            entry.add_batch(bounds);
+            entry.end = self.receiver.next();
+            self.times.push(entry);
+        }
+        Ok(())
     }
 
     /// Saves the producer table of the source, after the last frames. Those don't show the producers of records that
@@ -68,7 +79,13 @@ impl LogCopy {
     /// Syncs and closes the copy. A later call of `Replica::copy` continues from its end.
     pub(crate) fn close(mut self) -> Result<(), LogError> {
         self.receiver.end_pack()?;
-        self.receiver.log.close()
+        let log = &self.receiver.log;
+        // The mark of the last entry vouches for the earlier ones.
+        if let Some(last) = self.times.last_mut() {
+            last.mark = mark_before(log.view(), last.end);
+            log.writer().save_time_index(&self.times, Offset(0));
+        }
+        log.close()
     }
 }
 
@@ -93,6 +110,13 @@ pub(super) fn move_producers(from: &LogDir, to: &LogDir) -> Result<(), LogError>
         Err(error) => Err(LogError::io("rename to", &new, error)),
         Ok(()) => to.sync(),
     }
+}
+
+/// Gives a new log the time index of its copy, if that has one. Any other log may have records which the copy lacks, and
+/// which that index would hide.
+pub(super) fn move_time_index(from: &LogDir, to: &LogDir) {
+    // The index is only a cache, so a failure stops nothing.
+    let _ = to.fs.rename(&from.time_index_path(), &to.time_index_path());
 }
 
 pub(super) fn move_segments(copy: LogCopy, to: &LogDir) -> Result<(), LogError> {

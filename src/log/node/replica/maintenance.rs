@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering;
 use super::applied_log::AppliedLog;
 use super::claim::{Claim, Confirmation};
 use super::cut_back::roll_back;
-use super::log_copy::{LogCopy, append_rest, move_producers, move_segments};
+use super::log_copy::{LogCopy, append_rest, move_producers, move_segments, move_time_index};
 use super::{Replica, ReplicaState, check_segments, open_unsynced};
 use crate::log::catalog::{
     Catalog, Checkpoint, Extent, LogEntry, LogSettings, StoredLog, counted_for_hold,
@@ -632,7 +632,7 @@ impl Replica {
         receiver.layout = catalog.pack_layout(entry);
         let offsets = extent.first_local..extent.append_offset;
         let stable = extent.stable_offset(entry.numbers.stable_limit());
-        Ok(LogCopy { receiver, offsets, stable })
+        Ok(LogCopy { receiver, offsets, stable, times: Vec::new() })
     }
 
     /// Installs a snapshot that is ahead of the applied entry, and whose records have been copied. Any failure stops
@@ -757,6 +757,9 @@ impl Replica {
             // records that the log still lacks.
             Some((log, closed)) => append_rest(&copy, self.open_files(log, closed)?)?,
             None => move_segments(copy, &dir)?,
+        }
+        if own.is_none() {
+            move_time_index(&self.copy_dir(entry.id), &dir);
         }
         move_producers(&self.copy_dir(entry.id), &dir)?;
         // Remove an overlapping copy now, so that only one log at a time is on the disk twice.

@@ -280,6 +280,30 @@ fn a_snapshot_leaves_no_record_of_a_compressed_log_unpacked() {
 
 #[cfg(feature = "zstd")]
 #[test]
+fn a_snapshot_brings_what_the_time_index_of_its_source_knows() {
+    let updates = Updates::random(12, N_ROUNDS);
+    let offsets = Offset(0)..Offset(updates.records.len() as u64);
+    let bounds_in = |replica: &Replica| {
+        let index = replica.with_log(&replica.log(LOG).unwrap(), |log| Ok(log.view().time_index()));
+        index.unwrap().bounds_of(offsets.clone())
+    };
+    for is_indexed in [false, true] {
+        let leader = compressed_node(&updates);
+        if is_indexed {
+            let is_complete = leader.with_log(&leader.log(LOG).unwrap(), |log| {
+                Ok(log.index_times(offsets.clone(), Duration::MAX))
+            });
+            assert!(is_complete.unwrap());
+        }
+        let follower = updates.node(&MemoryDisk::new(true), 0);
+        Copying::new(&follower, &snapshot_of(&leader)).finish(&leader).unwrap();
+        assert_eq!(bounds_in(&follower), bounds_in(&leader));
+        assert_eq!(bounds_in(&follower).is_some(), is_indexed);
+    }
+}
+
+#[cfg(feature = "zstd")]
+#[test]
 #[ignore = "slow; .ci/run runs it"]
 fn compressed_packs_continue_a_log_that_has_grown_during_the_copy() {
     let updates = Updates::random(11, N_ROUNDS);
