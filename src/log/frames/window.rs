@@ -148,15 +148,16 @@ impl Window {
         })
     }
 
-    /// Whether the `n_bytes` from `position` on are in memory, and are exactly `n_frames` intact frames.
-    pub(in crate::log) fn is_run(&mut self, position: u64, n_bytes: u64, n_frames: u64) -> bool {
+    /// The first frame and the last one, if the `n_bytes` from `position` on are whole, intact frames in memory.
+    pub(in crate::log) fn edges_of_run(
+        &mut self,
+        position: u64,
+        n_bytes: u32,
+    ) -> Option<[&[u8]; 2]> {
         self.run.forget();
-        !self.intact_from(position).is_empty()
-            && self
-                .run
-                .ends
-                .binary_search(&(n_bytes as u32))
-                .is_ok_and(|at| at as u64 + 1 == n_frames)
+        let IntactFrames { bytes, ends, .. } = self.run_from(position)?;
+        let last_start = ends[..ends.binary_search(&n_bytes).ok()?].last().unwrap_or(&0);
+        Some([&bytes[..ends[0] as usize], &bytes[*last_start as usize..n_bytes as usize]])
     }
 
     /// Moves the window to `position`, and reads until it holds `n_bytes`.

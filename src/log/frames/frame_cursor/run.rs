@@ -4,10 +4,12 @@
 //! record, because its loop keeps the cursor's state in registers, and leaves every unusual frame to that method.
 
 use std::mem;
+use std::ops::Range;
 
 use super::{FrameCursor, RecordPosition};
 use crate::log::format::frame::{self, Successors};
 use crate::log::format::record::RecordRef;
+use crate::log::format::stored_batch::StoredFrame;
 use crate::log::frames::selection::{Selector, Sieve};
 use crate::log::frames::window::IntactFrames;
 use crate::log::types::{Offset, Position};
@@ -109,16 +111,26 @@ impl FrameCursor {
         self.expected = at.offset;
     }
 
-    /// Reads the frames from `from` up to `to` with one call, and moves to the first. Returns whether each of those
-    /// records has a frame of its own, and all their checksums hold.
-    pub(in crate::log) fn read_piece(&mut self, from: RecordPosition, to: RecordPosition) -> bool {
-        self.move_to(from);
-        self.checksummed = true;
-        let start = from.position.0;
-        let n_bytes = to.position.0.saturating_sub(start);
+    /// Reads `n_bytes` of frames with one call, moves to the first, and returns their offsets. Returns `None` unless all
+    /// their checksums hold, or if they begin or end with a compressed batch, whose decompression takes most of the time.
+    pub(in crate::log) fn read_piece(
+        &mut self,
+        start: Position,
+        n_bytes: u32,
+    ) -> Option<Range<Offset>> {
         // A frame is only taken from the buffer together with the byte after it.
-        self.reader.view(start, n_bytes as usize + 1, start + n_bytes + 1).is_ok()
-            && self.reader.window.is_run(start, n_bytes, to.offset.since(from.offset))
+        self.reader.view(start.0, n_bytes as usize + 1, start.0 + u64::from(n_bytes) + 1).ok()?;
+        let offsets_in = |frame: &[u8]| match StoredFrame::decode_verified(frame) {
+            Some(StoredFrame { batch, .. }) => {
+                batch.summary.codec.is_none().then(|| batch.offset..batch.end())
+            }
+            None => frame::decode_with(frame, true).ok().map(|it| it.offset..it.offset.next()),
+        };
+        let [first, last] = self.reader.window.edges_of_run(start.0, n_bytes)?.map(offsets_in);
+        let offsets = first?.start..last?.end;
+        self.move_to(RecordPosition { offset: offsets.start, position: start });
+        self.checksummed = true;
+        (!offsets.is_empty()).then_some(offsets)
     }
 
     /// Exchanges the buffers of two cursors on the same store.

@@ -1,6 +1,7 @@
 //! Lets other threads read, verify and search the next pieces of a plain segment, once a scan has proved to be long.
 //!
-//! The index cuts the pieces. The scan's cursor gets a piece's buffer in place of reading it, and goes on as always.
+//! The index cuts the pieces. A cut within a stored batch moves back to the start of that batch. The scan's cursor gets
+//! a piece's buffer in place of reading it, and goes on as always.
 //!
 //! Invariant: a piece counts only if it is intact, and begins where the cursor has arrived. After any other piece the
 //! cursor reads by itself, so only the cursor ever reports an error.
@@ -122,17 +123,17 @@ impl Pieces {
 
 impl Piece {
     fn read(&mut self) {
-        let [Some(from), Some(to)] = [self.offsets.start, self.offsets.end].map(|offset| {
-            let position = self.files.index.exact_by_reading(offset.since(self.base))?;
-            Some(RecordPosition { offset, position })
-        }) else {
+        let [Some(from), Some(to)] = [self.offsets.start, self.offsets.end]
+            .map(|offset| self.files.index.exact_by_reading(offset.since(self.base)))
+        else {
             return;
         };
-        let n_bytes = to.position.0.wrapping_sub(from.position.0);
-        let is_plausible = n_bytes <= MAX_PIECE_BYTES && from.position.0 < i64::MAX as u64;
-        if is_plausible && self.cursor.read_piece(from, to) {
-            self.search(to);
-            self.start = Some(from.position);
+        let n_bytes = to.0.wrapping_sub(from.0);
+        let is_plausible = n_bytes <= MAX_PIECE_BYTES && from.0 < i64::MAX as u64;
+        if is_plausible && let Some(offsets) = self.cursor.read_piece(from, n_bytes as u32) {
+            self.search(RecordPosition { offset: offsets.end, position: to });
+            self.offsets = offsets;
+            self.start = Some(from);
         }
     }
 

@@ -166,12 +166,14 @@ impl Scan {
 
         let request = RunRequest { until: current.until.min(to), end: current.end, selector };
         let mut is_stopped = false;
+        let mut n_offered: u64 = 0;
         let start = current.cursor.position();
         let last_batch = current.cursor.take_batches(
             request,
             |batch| isolation.is_raw || view.shows(batch.offset, batch.transaction),
             #[inline(always)]
             |record| {
+                n_offered += 1;
                 is_stopped = !visitor.take(record);
                 !is_stopped
             },
@@ -183,8 +185,8 @@ impl Scan {
         }
         *at = current.cursor.expected();
         let n_bytes = current.cursor.position() - start;
-        // Other threads read only frames of single records.
-        if n_bytes > 0 {
+        // Other threads don't search batches, so they would save a selector too little.
+        if n_offered >= MANY_RECORDS || (n_bytes > 0 && selector.is_some()) {
             current.postpone_pieces();
         }
         (!is_stopped).then_some(n_bytes)

@@ -203,6 +203,26 @@ fn verify_counts_the_records_of_an_uncompressed_batch_and_checks_the_index_entry
     }
 }
 
+/// The log has about 12 MiB, so that other threads read ahead of the scan.
+#[test]
+fn a_long_scan_of_uncompressed_batches_loses_only_the_damaged_one() {
+    let random = &mut Random::new(1);
+    let samples = Vec::from_iter((0..1200).map(|number| match number % 7 {
+        0 => Sample::random(random, number, 1, None),
+        kind => Sample::random_plain(random, number, 5 * kind as usize),
+    }));
+    let original = Original::of(&samples);
+    let sent = samples.iter().flat_map(|sample| &sample.records).map(|record| &record.value);
+    assert!(original.records.iter().map(|record| &record.value).eq(sent));
+
+    let (lost, bytes) = original.frames[7 * 140 + 1].clone();
+    let disk = &original.disks[1];
+    flip(disk, bytes.start.midpoint(bytes.end));
+    let (records, skipped) = drain(reader(disk).scan(Offset(0)).unwrap());
+    assert!(records.iter().eq(original.records.iter().filter(|it| !lost.contains(&it.offset))));
+    assert_eq!(skipped, [lost]);
+}
+
 #[test]
 fn the_index_of_an_uncompressed_batch_is_rebuilt() {
     let disk = copy(&Original::plain().disks[1]);
