@@ -111,18 +111,19 @@ impl FrameCursor {
         self.expected = at.offset;
     }
 
-    /// Reads `n_bytes` of frames with one call, moves to the first, and returns their offsets. Returns `None` unless all
-    /// their checksums hold, or if they begin or end with a compressed batch, whose decompression takes most of the time.
+    /// Reads `n_bytes` of frames with one call, moves to the first, and returns their offsets. Returns `None` if a
+    /// checksum fails, or if the first or the last frame is a stored batch. `takes_batches` allows uncompressed ones.
     pub(in crate::log) fn read_piece(
         &mut self,
         start: Position,
         n_bytes: u32,
+        takes_batches: bool,
     ) -> Option<Range<Offset>> {
         // A frame is only taken from the buffer together with the byte after it.
         self.reader.view(start.0, n_bytes as usize + 1, start.0 + u64::from(n_bytes) + 1).ok()?;
         let offsets_in = |frame: &[u8]| match StoredFrame::decode_verified(frame) {
             Some(StoredFrame { batch, .. }) => {
-                batch.summary.codec.is_none().then(|| batch.offset..batch.end())
+                (takes_batches && batch.summary.codec.is_none()).then(|| batch.offset..batch.end())
             }
             None => frame::decode_with(frame, true).ok().map(|it| it.offset..it.offset.next()),
         };

@@ -55,7 +55,9 @@ pub(super) struct Matches {
 struct Piece {
     files: Arc<OpenFiles>,
     base: Offset,
+    /// The offsets at which the piece is cut. Once it has been found intact, these are the offsets of its frames.
     offsets: Range<Offset>,
+    takes_batches: bool,
     cursor: FrameCursor,
     /// The position of the first record, once the piece has been found intact.
     start: Option<Position>,
@@ -68,6 +70,7 @@ impl Pieces {
         files: &Arc<OpenFiles>,
         base: Offset,
         unread: Range<RecordPosition>,
+        takes_batches: bool,
     ) -> Option<Pieces> {
         let Range { start: at, end: RecordPosition { offset: until, position: end } } = unread;
         let n_bytes = end.0.checked_sub(at.position.0).filter(|it| *it >= LONG_SCAN_BYTES)?;
@@ -88,6 +91,7 @@ impl Pieces {
                 files: Arc::clone(files),
                 base,
                 offsets: base..base,
+                takes_batches,
                 cursor: FrameCursor::new(Arc::clone(&files.store), base, at),
                 start: None,
                 matches: Matches::default(),
@@ -130,7 +134,11 @@ impl Piece {
         };
         let n_bytes = to.0.wrapping_sub(from.0);
         let is_plausible = n_bytes <= MAX_PIECE_BYTES && from.0 < i64::MAX as u64;
-        if is_plausible && let Some(offsets) = self.cursor.read_piece(from, n_bytes as u32) {
+        // A damaged index entry must not lead beyond the visible records.
+        if is_plausible
+            && let Some(offsets) = self.cursor.read_piece(from, n_bytes as u32, self.takes_batches)
+            && offsets.end <= self.offsets.end
+        {
             self.search(RecordPosition { offset: offsets.end, position: to });
             self.offsets = offsets;
             self.start = Some(from);

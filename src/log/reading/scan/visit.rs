@@ -54,6 +54,7 @@ impl Scan {
         let mut check_at = self.at;
         // Other threads gain nothing if nearly all records match.
         let to_share = selector.filter(|it| it.only_times().is_none());
+        self.reads_batches_ahead = to_share.is_none();
         while self.at < to {
             if let Some(until_us) = until_us
                 && self.at >= check_at
@@ -156,6 +157,7 @@ impl Scan {
         selector: Option<&dyn Selector>,
         visitor: &mut impl Visitor,
     ) -> Option<u64> {
+        let reads_ahead = self.reads_batches_ahead;
         let Scan { view, at, isolation, n_truncations, last, current: Some(current), .. } = self
         else {
             return Some(0);
@@ -185,8 +187,7 @@ impl Scan {
         }
         *at = current.cursor.expected();
         let n_bytes = current.cursor.position() - start;
-        // Other threads don't search batches, so they would save a selector too little.
-        if n_offered >= MANY_RECORDS || (n_bytes > 0 && selector.is_some()) {
+        if n_offered >= MANY_RECORDS || (n_bytes > 0 && !reads_ahead) {
             current.postpone_pieces();
         }
         (!is_stopped).then_some(n_bytes)

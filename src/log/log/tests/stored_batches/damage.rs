@@ -3,6 +3,8 @@
 use super::memory_disk::End;
 use super::*;
 use crate::log::for_tests::repair_on;
+use crate::log::format::record::RecordRef;
+use crate::log::frames::selection::EveryRecord;
 use crate::log::fs::{Access, FileSystem, StorageFile};
 use crate::log::opening::examine::{CheckDepth, examine_known, live_extent};
 use crate::log::segment::SegmentExtent;
@@ -203,24 +205,38 @@ fn verify_counts_the_records_of_an_uncompressed_batch_and_checks_the_index_entry
     }
 }
 
-/// The log has about 12 MiB, so that other threads read ahead of the scan.
+/// The log has about 14 MiB and long values, so that other threads read ahead of the visit.
 #[test]
-fn a_long_scan_of_uncompressed_batches_loses_only_the_damaged_one() {
-    let random = &mut Random::new(1);
-    let samples = Vec::from_iter((0..1200).map(|number| match number % 7 {
-        0 => Sample::random(random, number, 1, None),
-        kind => Sample::random_plain(random, number, 5 * kind as usize),
+fn a_long_visit_of_uncompressed_batches_loses_only_the_damaged_one() {
+    let samples = Vec::from_iter((0..800_usize).map(|number| {
+        let value = Some(vec![number as u8; 2000]);
+        let record = Produced { value, timestamp_ms: FIRST_TIME_MS, ..Produced::default() };
+        match number % 7 {
+            0 => Sample::of(&[record], None, None),
+            kind => Sample::plain(&vec![record; 3 * kind], None),
+        }
     }));
     let original = Original::of(&samples);
-    let sent = samples.iter().flat_map(|sample| &sample.records).map(|record| &record.value);
-    assert!(original.records.iter().map(|record| &record.value).eq(sent));
-
-    let (lost, bytes) = original.frames[7 * 140 + 1].clone();
+    let (lost, bytes) = original.frames[7 * 90 + 1].clone();
     let disk = &original.disks[1];
     flip(disk, bytes.start.midpoint(bytes.end));
-    let (records, skipped) = drain(reader(disk).scan(Offset(0)).unwrap());
-    assert!(records.iter().eq(original.records.iter().filter(|it| !lost.contains(&it.offset))));
-    assert_eq!(skipped, [lost]);
+
+    let mut scan = reader(disk).scan(Offset(0)).unwrap();
+    let mut intact = original.records.iter().filter(|it| !lost.contains(&it.offset));
+    let mut n_offered = 0_u32;
+    let mut take = |record: &RecordRef<'_>| {
+        n_offered += 1;
+        let is_taken = !n_offered.is_multiple_of(1000);
+        assert!(!is_taken || intact.next() == Some(&record.to_record()), "{}", record.offset);
+        is_taken
+    };
+    let mut skipped = Vec::new();
+    while scan.position() < original.end() {
+        if scan.visit(original.end(), None::<&EveryRecord>, &mut take).is_err() {
+            skipped.push(scan.skip_corrupt().unwrap());
+        }
+    }
+    assert_eq!((skipped, intact.next()), (vec![lost.clone()], None));
 }
 
 #[test]
