@@ -205,19 +205,19 @@ fn verify_counts_the_records_of_an_uncompressed_batch_and_checks_the_index_entry
     }
 }
 
-/// The log has about 14 MiB and long values, so that other threads read ahead of the visit.
+/// The log has about 12 MiB and long values, so that other threads read ahead of the visit.
 #[test]
 fn a_long_visit_of_uncompressed_batches_loses_only_the_damaged_one() {
-    let samples = Vec::from_iter((0..800_usize).map(|number| {
-        let value = Some(vec![number as u8; 2000]);
+    let samples = Vec::from_iter((0..360_usize).map(|number| {
+        let value = Some(vec![number as u8; 20_000]);
         let record = Produced { value, timestamp_ms: FIRST_TIME_MS, ..Produced::default() };
-        match number % 7 {
+        match number % 4 {
             0 => Sample::of(&[record], None, None),
-            kind => Sample::plain(&vec![record; 3 * kind], None),
+            n_records => Sample::plain(&vec![record; n_records], None),
         }
     }));
     let original = Original::of(&samples);
-    let (lost, bytes) = original.frames[7 * 90 + 1].clone();
+    let (lost, bytes) = original.frames[4 * 70 + 1].clone();
     let disk = &original.disks[1];
     flip(disk, bytes.start.midpoint(bytes.end));
 
@@ -226,7 +226,7 @@ fn a_long_visit_of_uncompressed_batches_loses_only_the_damaged_one() {
     let mut n_offered = 0_u32;
     let mut take = |record: &RecordRef<'_>| {
         n_offered += 1;
-        let is_taken = !n_offered.is_multiple_of(1000);
+        let is_taken = !n_offered.is_multiple_of(100);
         assert!(!is_taken || intact.next() == Some(&record.to_record()), "{}", record.offset);
         is_taken
     };
