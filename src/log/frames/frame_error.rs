@@ -32,3 +32,12 @@ impl From<io::Error> for FrameError {
         FrameError::Io(error)
     }
 }
+
+/// The result of a read for a caller that goes on after damage: `None` if the bytes aren't the expected record.
+pub(in crate::log) fn if_intact<T>(read: Result<T, FrameError>) -> io::Result<Option<T>> {
+    match read {
+        Ok(found) => Ok(Some(found)),
+        Err(FrameError::Corrupt(_)) => Ok(None),
+        Err(FrameError::Io(error)) => Err(error),
+    }
+}

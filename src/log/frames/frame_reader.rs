@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::mem;
 use std::sync::Arc;
 
-use super::frame_error::FrameError;
+use super::frame_error::{FrameError, if_intact};
 use super::frame_summary::FrameSummary;
 use super::long_frame;
 use super::window::Window;
@@ -237,11 +237,8 @@ impl FrameReader {
         if end == PREFIX_BYTES {
             return Ok(true);
         }
-        match self.any_frame(PREFIX_BYTES, end) {
-            Ok(frame) => Ok(frame.offsets.start == Offset(1)),
-            Err(FrameError::Corrupt(_)) => Ok(false),
-            Err(error) => Err(error),
-        }
+        let next = if_intact(self.any_frame(PREFIX_BYTES, end))?;
+        Ok(next.is_some_and(|frame| frame.offsets.start == Offset(1)))
     }
 
     /// See [`Window::load`].

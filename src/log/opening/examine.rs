@@ -13,7 +13,7 @@ use super::segment_state::{ExaminedFiles, LastRecord, SegmentReport, SegmentStat
 use crate::log::format::pack::{BlockKind, Table};
 use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::RecordPosition;
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::{FrameError, if_intact};
 use crate::log::frames::frame_summary::FrameSummary;
 use crate::log::index::{self, ENTRY_BYTES, SparseIndex};
 use crate::log::segment::pack::block::{Block, BlockStart};
@@ -128,7 +128,7 @@ pub(in crate::log) fn examine_known(
     store: Arc<dyn StorageFile>,
     depth: CheckDepth,
     on_progress: &mut dyn FnMut(),
-) -> std::io::Result<SegmentReport> {
+) -> io::Result<SegmentReport> {
     let next_base = Some(base.plus(extent.n_records));
     let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
 
@@ -213,7 +213,7 @@ fn open_segment(
 
 /// Checks in constant time whether the segment was closed cleanly: its index is a whole number of
 /// entries, and the last entry's frame is valid and ends where the store ends.
-fn examine_clean(report: &mut SegmentReport, files: &ExaminedFiles) -> std::io::Result<bool> {
+fn examine_clean(report: &mut SegmentReport, files: &ExaminedFiles) -> io::Result<bool> {
     let Some(index) = &files.index else { return Ok(false) };
     if !report.was_closed() {
         return Ok(false);
@@ -238,7 +238,7 @@ fn examine_clean(report: &mut SegmentReport, files: &ExaminedFiles) -> std::io::
 }
 
 /// Counts the records that the index calls committed, while another process writes the segment.
-fn examine_live(report: &mut SegmentReport, files: &ExaminedFiles) -> std::io::Result<bool> {
+fn examine_live(report: &mut SegmentReport, files: &ExaminedFiles) -> io::Result<bool> {
     let index = files.index.as_ref();
     let nothing = SegmentExtent::default();
     let extent = live_extent(&files.store, index, report.base(), nothing)?;
@@ -255,7 +255,7 @@ pub(in crate::log) fn live_extent(
     index: Option<&Arc<dyn StorageFile>>,
     base: Offset,
     known: SegmentExtent,
-) -> std::io::Result<Option<SegmentExtent>> {
+) -> io::Result<Option<SegmentExtent>> {
     let Some(index) = index else { return Ok(Some(known)) };
     let mut n_records = index::count_entries(&**index, known.n_records)?;
     let store_len = store.len()?;
@@ -263,7 +263,7 @@ pub(in crate::log) fn live_extent(
         // The first entry is all zeros, as is unused space, so the frame decides. If its batch continues, the second
         // entry is missing, so the batch isn't committed.
         let first = RecordPosition { offset: base, position: Position(0) };
-        let frame = intact_frame(store, first, store_len)?;
+        let frame = if_intact(read_frame_at(store, first, store_len))?;
         let is_alone =
             |frame: FrameSummary| !frame.batch.has_more && frame.offsets.end == base.next();
         n_records = u64::from(frame.is_some_and(is_alone));
@@ -274,21 +274,9 @@ pub(in crate::log) fn live_extent(
     let last = n_records - 1;
     let Some(entry) = index::read_entry(&**index, last)? else { return Ok(None) };
     let at = RecordPosition { offset: base.plus(last), position: entry.position };
-    let frame = intact_frame(store, at, store_len)?;
+    let frame = if_intact(read_frame_at(store, at, store_len))?;
     let frame = frame.filter(|frame| frame.offsets.end == at.offset.next());
     Ok(frame.map(|frame| SegmentExtent { n_records, end: at.position.0 + frame.n_bytes }))
-}
-
-fn intact_frame(
-    store: &Arc<dyn StorageFile>,
-    at: RecordPosition,
-    end: u64,
-) -> std::io::Result<Option<FrameSummary>> {
-    match read_frame_at(store, at, end) {
-        Ok(frame) => Ok(Some(frame)),
-        Err(FrameError::Corrupt(_)) => Ok(None),
-        Err(FrameError::Io(error)) => Err(error),
-    }
 }
 
 /// The intact frame at this position, if it is plausible. A frame without a checksum isn't, if the segment's first
@@ -297,13 +285,13 @@ fn credible_frame(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
     at: RecordPosition,
-) -> std::io::Result<Option<FrameSummary>> {
-    let frame = intact_frame(store, at, report.store_len)?;
+) -> io::Result<Option<FrameSummary>> {
+    let frame = if_intact(read_frame_at(store, at, report.store_len))?;
     if frame.as_ref().is_none_or(|frame| frame.checksum.is_some()) {
         return Ok(frame);
     }
     let start = RecordPosition { offset: report.base(), position: Position(0) };
-    let first = intact_frame(store, start, report.store_len)?;
+    let first = if_intact(read_frame_at(store, start, report.store_len))?;
     Ok(if first.is_some_and(|first| first.checksum.is_some()) { None } else { frame })
 }
 
@@ -332,7 +320,7 @@ fn examine_storeless(dir: &LogDir, files: SegmentFiles) -> Result<SegmentReport,
 /// Where recovery starts to read: at the last entry with an intact frame, or earlier. Frames written together with that
 /// one may not have reached the disk, so it starts before all that the frame calls unsynced. The record before those is
 /// read as well: if their batch has no end, the segment is truncated after it.
-fn walk_start(report: &SegmentReport, files: &ExaminedFiles) -> std::io::Result<RecordPosition> {
+fn walk_start(report: &SegmentReport, files: &ExaminedFiles) -> io::Result<RecordPosition> {
     let start = RecordPosition { offset: report.base(), position: Position(0) };
     let ExaminedFiles { store, index: Some(index) } = files else { return Ok(start) };
     let n_entries = index::count_entries(&**index, 0)?;
@@ -351,7 +339,7 @@ fn last_intact_entry(
     store: &Arc<dyn StorageFile>,
     index: &Arc<dyn StorageFile>,
     n_entries: u64,
-) -> std::io::Result<Option<(RecordPosition, FrameSummary)>> {
+) -> io::Result<Option<(RecordPosition, FrameSummary)>> {
     let mut n_entries = n_entries;
     let mut step = 1;
     while n_entries > 1 {

@@ -14,7 +14,7 @@ use tracing::warn;
 
 use super::segment_state::{ExaminedFiles, SegmentReport, SegmentState};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::if_intact;
 use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{ENTRY_BYTES, EntryWriter, IndexEntry};
 use crate::log::reading::view::View;
@@ -330,12 +330,9 @@ fn write_entries(
             while cursor.expected() < segment.next() {
                 let relative = RelativeOffset(cursor.expected().since(base) as u32);
                 let entry = IndexEntry { relative, position: Position(cursor.position()) };
-                match cursor.next(segment.extent.end) {
-                    Ok(_) => writer.put(entry)?,
-                    Err(FrameError::Io(error)) => return Err(error),
-                    // The frame was intact a moment ago, so the disk returns other bytes now.
-                    Err(FrameError::Corrupt(_)) => return Err(io::ErrorKind::InvalidData.into()),
-                }
+                // The frame was intact a moment ago, so damage means that the disk returns other bytes now.
+                if_intact(cursor.next(segment.extent.end))?.ok_or(io::ErrorKind::InvalidData)?;
+                writer.put(entry)?;
             }
         }
     }

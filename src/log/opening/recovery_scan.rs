@@ -10,7 +10,7 @@ use super::segment_state::{ExaminedFiles, LastRecord, SegmentReport, SegmentStat
 use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::run::RunRequest;
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::{FrameError, if_intact};
 use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::index::{Index, IndexEntry, SparseIndex};
 use crate::log::segment::{SegmentExtent, corruption};
@@ -242,12 +242,8 @@ impl RecoveryScan {
             self.intact.note(last);
             self.intact.lengths.note(last.frame_bytes);
         };
-        match self.cursor.skip_uncompressed_batch(self.end, take) {
-            Ok(is_taken) => Ok(is_taken),
-            Err(FrameError::Io(error)) => Err(error),
-            // Damage is reported in one way for all frames, when the whole frame is read.
-            Err(FrameError::Corrupt(_)) => Ok(false),
-        }
+        // Damage is reported in one way for all frames, when the whole frame is read.
+        Ok(if_intact(self.cursor.skip_uncompressed_batch(self.end, take))?.unwrap_or(false))
     }
 
     #[inline(never)]

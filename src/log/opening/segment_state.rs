@@ -7,7 +7,7 @@ use super::damage::Damage;
 use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::frames::frame_cursor::RecordPosition;
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::if_intact;
 use crate::log::frames::frame_lengths::FrameLengths;
 use crate::log::frames::frame_summary::FrameSummary;
 use crate::log::index::{self, ENTRY_BYTES, SparseIndex};
@@ -232,11 +232,8 @@ impl SegmentReport {
             return Ok(true);
         }
         let first = RecordPosition { offset: self.base(), position: Position(0) };
-        match read_frame_at(store, first, self.store_len) {
-            Ok(frame) => Ok(frame.offsets.end <= self.base().plus(number)),
-            Err(FrameError::Corrupt(_)) => Ok(self.store_len == 0),
-            Err(FrameError::Io(error)) => Err(error),
-        }
+        let frame = if_intact(read_frame_at(store, first, self.store_len))?;
+        Ok(frame.map_or(self.store_len == 0, |frame| frame.offsets.end <= self.base().plus(number)))
     }
 
     /// The damaged ranges of the segment, if there are any.

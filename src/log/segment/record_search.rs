@@ -8,7 +8,7 @@ use crate::log::format::frame::{self, MAX_NUMBERS_BYTES, VALUE_HEAD_BYTES};
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::{EXPECTED_GROWTH_BYTES, StoredBatch};
 use crate::log::frames::frame_cursor::{FrameCursor, RecordPosition};
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::if_intact;
 use crate::log::frames::frame_reader::FrameReader;
 use crate::log::frames::uncompressed_batch::UncompressedBatch;
 use crate::log::index::Index;
@@ -64,19 +64,16 @@ impl Segment {
         let extent = self.extent();
         let mut cursor = self.cursor_before(files, offset, extent)?;
         while cursor.expected() < offset {
-            match cursor.advance_towards(offset, extent.end) {
-                Ok(()) => {}
-                Err(FrameError::Io(error)) => return Err(self.io(error)),
-                Err(FrameError::Corrupt(_)) => {
-                    let damaged = RecordPosition { offset, position: Position(cursor.position()) };
-                    let limit = self.base.plus(extent.n_records);
-                    let resynced = cursor.resync(&files.index, limit, extent.end);
-                    if !resynced.map_err(|error| self.io(error))? || cursor.expected() > offset {
-                        // The damage reaches over the record. The cursor has to stay at the damaged frame, because a
-                        // scan that skips the damage would otherwise skip the intact frame after it.
-                        let end_of_earlier = cursor.position();
-                        return Ok(Located { cursor: self.cursor(files, damaged), end_of_earlier });
-                    }
+            let advanced = if_intact(cursor.advance_towards(offset, extent.end));
+            if advanced.map_err(|error| self.io(error))?.is_none() {
+                let damaged = RecordPosition { offset, position: Position(cursor.position()) };
+                let limit = self.base.plus(extent.n_records);
+                let resynced = cursor.resync(&files.index, limit, extent.end);
+                if !resynced.map_err(|error| self.io(error))? || cursor.expected() > offset {
+                    // The damage reaches over the record. The cursor has to stay at the damaged frame, because a
+                    // scan that skips the damage would otherwise skip the intact frame after it.
+                    let end_of_earlier = cursor.position();
+                    return Ok(Located { cursor: self.cursor(files, damaged), end_of_earlier });
                 }
             }
         }
@@ -111,15 +108,12 @@ impl Segment {
                     return Ok(FrameCursor::at_uncompressed_batch(reader, self.base, uncompressed));
                 }
 
-                match reader.frame_holding(at.position.0, extent.end, at.offset) {
-                    Ok(frame) => {
-                        let start = RecordPosition { offset: frame.offsets.start, ..at };
-                        let mut cursor = FrameCursor::with_reader(reader, self.base, start);
-                        cursor.enter_verified_batch();
-                        return Ok(cursor);
-                    }
-                    Err(FrameError::Corrupt(_)) => {}
-                    Err(FrameError::Io(error)) => return Err(self.io(error)),
+                let frame = if_intact(reader.frame_holding(at.position.0, extent.end, at.offset));
+                if let Some(frame) = frame.map_err(|error| self.io(error))? {
+                    let start = RecordPosition { offset: frame.offsets.start, ..at };
+                    let mut cursor = FrameCursor::with_reader(reader, self.base, start);
+                    cursor.enter_verified_batch();
+                    return Ok(cursor);
                 }
             }
 
@@ -227,11 +221,8 @@ impl Segment {
         if self.read_indexed_in(&files, offset, &|_| ())?.is_some() {
             return Ok(None);
         }
-        match self.cursor_at(&files, offset)?.stored_batch(self.extent().end) {
-            Ok(batch) => Ok(batch),
-            Err(FrameError::Corrupt(_)) => Ok(None),
-            Err(FrameError::Io(error)) => Err(self.io(error)),
-        }
+        let batch = self.cursor_at(&files, offset)?.stored_batch(self.extent().end);
+        Ok(if_intact(batch).map_err(|error| self.io(error))?.flatten())
     }
 
     /// About the size of the expanded frames of a range, which isn't empty. In a plain segment, the stored batch

@@ -5,7 +5,7 @@ use std::io;
 use super::{FrameCursor, RecordPosition};
 use crate::log::format::frame::{self, PREFIX_BYTES, VALUE_HEAD_BYTES};
 use crate::log::format::frame_search::find_head;
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::{FrameError, if_intact};
 use crate::log::frames::frame_summary::FrameSummary;
 use crate::log::index::Index;
 use crate::log::types::{CorruptReason, Offset, Position};
@@ -42,20 +42,14 @@ impl FrameCursor {
         // The search moves the buffer, so a stored batch that failed to expand has to be read again.
         self.batch = None;
         let next = match self.next_by_index(index, limit, end)? {
-            Some(next) => Some(next),
-            None => {
-                let from = self.search_start(end)?;
-                match self.search(from, end, |frame| frame.offsets.start < limit)? {
-                    SearchOutcome::Frame(next) => Some(next),
-                    SearchOutcome::NoFrame | SearchOutcome::Aborted => None,
-                }
-            }
+            Some(next) => next,
+            None => match self.search(end, |frame| frame.offsets.start < limit)? {
+                SearchOutcome::Frame(next) => next,
+                SearchOutcome::NoFrame | SearchOutcome::Aborted => return Ok(false),
+            },
         };
-        if let Some(next) = next {
-            self.expected = next.offset;
-            self.position = next.position.0;
-        }
-        Ok(next.is_some())
+        self.move_to(next);
+        Ok(true)
     }
 
     /// The next intact frame that an index entry leads to. `None` at the first entry that is missing or leads back.
@@ -95,8 +89,7 @@ impl FrameCursor {
     /// reach back to that record. Also true if the search was aborted, since such a frame may exist.
     pub(in crate::log) fn was_durable(&mut self, end: u64) -> io::Result<bool> {
         let expected = self.expected;
-        let from = self.search_start(end)?;
-        let vouching = self.search(from, end, |frame| {
+        let vouching = self.search(end, |frame| {
             frame.offsets.start.0.saturating_sub(u64::from(frame.unsynced)) > expected.0
         })?;
         Ok(vouching != SearchOutcome::NoFrame)
@@ -108,8 +101,7 @@ impl FrameCursor {
         if self.checksummed {
             return Ok(true);
         }
-        let from = self.search_start(end)?;
-        let ours = self.search(from, end, |frame| frame.checksum.is_some())?;
+        let ours = self.search(end, |frame| frame.checksum.is_some())?;
         Ok(ours != SearchOutcome::NoFrame)
     }
 
@@ -120,25 +112,22 @@ impl FrameCursor {
     /// own, if somebody keeps a log in a log.
     fn search_start(&mut self, end: u64) -> io::Result<u64> {
         let n_bytes = (VALUE_HEAD_BYTES as u64).min(end.saturating_sub(self.position)) as usize;
-        let head = match self.reader.view(self.position, n_bytes, end) {
-            Ok(head) => head,
-            Err(FrameError::Corrupt(_)) => return Ok(self.position + 1),
-            Err(FrameError::Io(error)) => return Err(error),
-        };
-        Ok(self.position + frame::end_of_value(head).unwrap_or(1))
+        let head = if_intact(self.reader.view(self.position, n_bytes, end))?;
+        Ok(self.position + head.and_then(frame::end_of_value).unwrap_or(1))
     }
 
-    /// Looks at every byte from `from` on for an intact frame that can follow the last record and that `accept` takes.
-    /// A frame that can follow but isn't accepted is skipped whole, since frames inside of it belong to its value.
+    /// Looks at every byte after the bad frame for an intact frame that can follow the last record and that `accept`
+    /// takes. A frame that can follow but isn't accepted is skipped whole, since frames inside of it belong to its
+    /// value.
     ///
     /// The work is bounded, since somebody can make bytes in which a frame seems to start
     /// everywhere.
     fn search(
         &mut self,
-        from: u64,
         end: u64,
         mut accept: impl FnMut(&FrameSummary) -> bool,
     ) -> io::Result<SearchOutcome> {
+        let from = self.search_start(end)?;
         // The frames that were read before the search don't count against its budget.
         self.reader.take_n_hashed();
         let mut budget = MIN_HASHED_BYTES + HASHED_BYTES_PER_BYTE * end.saturating_sub(from);
@@ -146,27 +135,23 @@ impl FrameCursor {
         let mut position = from;
         while let Some(candidate) = self.next_candidate(position, end)? {
             position = candidate + 1;
-            match self.reader.any_frame(candidate, end) {
-                Ok(frame) => {
-                    let offset = frame.offsets.start;
-                    // Each record between the bad frame and this one takes at least the bytes of a
-                    // length prefix.
-                    let n_between = (candidate - self.position) / PREFIX_BYTES;
-                    let reachable =
-                        self.expected.next()..=self.expected.plus(n_between.saturating_add(1));
-                    let continues = frame.checksum.is_some() || !self.checksummed;
-                    let is_newer =
-                        frame.first_timestamp_us.is_none_or(|time| time >= self.timestamp_us);
-                    if continues && is_newer && reachable.contains(&offset) {
-                        if accept(&frame) {
-                            let position = Position(candidate);
-                            return Ok(SearchOutcome::Frame(RecordPosition { offset, position }));
-                        }
-                        position = candidate + frame.n_bytes;
+            if let Some(frame) = if_intact(self.reader.any_frame(candidate, end))? {
+                let offset = frame.offsets.start;
+                // Each record between the bad frame and this one takes at least the bytes of a
+                // length prefix.
+                let n_between = (candidate - self.position) / PREFIX_BYTES;
+                let reachable =
+                    self.expected.next()..=self.expected.plus(n_between.saturating_add(1));
+                let continues = frame.checksum.is_some() || !self.checksummed;
+                let is_newer =
+                    frame.first_timestamp_us.is_none_or(|time| time >= self.timestamp_us);
+                if continues && is_newer && reachable.contains(&offset) {
+                    if accept(&frame) {
+                        let position = Position(candidate);
+                        return Ok(SearchOutcome::Frame(RecordPosition { offset, position }));
                     }
+                    position = candidate + frame.n_bytes;
                 }
-                Err(FrameError::Corrupt(_)) => {}
-                Err(FrameError::Io(error)) => return Err(error),
             }
 
             let Some(left) = budget.checked_sub(self.reader.take_n_hashed()) else {
@@ -182,11 +167,9 @@ impl FrameCursor {
         let mut position = from;
         while position + frame::HEAD_BYTES as u64 <= end {
             let n_bytes = (end - position).min(SEARCH_BLOCK_BYTES) as usize;
-            let block = match self.reader.view(position, n_bytes, end) {
-                Ok(block) => block,
+            let Some(block) = if_intact(self.reader.view(position, n_bytes, end))? else {
                 // The file was truncated meanwhile, and has nothing here.
-                Err(FrameError::Corrupt(_)) => return Ok(None),
-                Err(FrameError::Io(error)) => return Err(error),
+                return Ok(None);
             };
             if let Some(at) = find_head(block) {
                 return Ok(Some(position + at as u64));

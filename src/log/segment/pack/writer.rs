@@ -13,7 +13,7 @@ use crate::log::format::pack::{
 };
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::StoredFrame;
-use crate::log::frames::frame_error::FrameError;
+use crate::log::frames::frame_error::{FrameError, if_intact};
 use crate::log::system::fs::{StorageFile, write_full};
 use crate::log::types::Offset;
 
@@ -385,14 +385,10 @@ pub(in crate::log) fn rewrite(
                 true => writer.put(record, frame).map_err(FrameError::Io),
                 false => Ok(()),
             });
-            match copied {
-                Ok(()) => {
-                    writer.extend_to(end);
-                    // The blocks keep their sizes, which may have been chosen for a topic with many partitions.
-                    writer.begin_block()?;
-                }
-                Err(FrameError::Io(error)) => return Err(error),
-                Err(FrameError::Corrupt(_)) => {}
+            if if_intact(copied)?.is_some() {
+                writer.extend_to(end);
+                // The blocks keep their sizes, which may have been chosen for a topic with many partitions.
+                writer.begin_block()?;
             }
         }
         writer.put_lost(writer.head.end..end)
