@@ -2,13 +2,11 @@
 
 mod ca;
 mod certificate_files;
-mod client;
-mod common;
 mod init;
+mod issue;
 mod names;
 mod period;
 mod report;
-mod server;
 #[cfg(test)]
 mod tests;
 
@@ -16,9 +14,8 @@ use std::io::Write;
 
 use clap::{Args, Subcommand};
 
-use self::client::ClientCertArgs;
 use self::init::InitArgs;
-use self::server::ServerCertArgs;
+use self::issue::{ClientCertArgs, ServerCertArgs};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 
@@ -55,8 +52,8 @@ pub(crate) fn run(
 ) -> anyhow::Result<Exit> {
     let made = match &args.command {
         CertsCommand::Init(args) => init::run(args)?,
-        CertsCommand::Server(args) => server::run(args)?,
-        CertsCommand::Client(args) => client::run(args)?,
+        CertsCommand::Server(args) => issue::server(args)?,
+        CertsCommand::Client(args) => issue::client(args)?,
     };
     made.print(context, out)?;
     Ok(Exit::Done)

@@ -1,11 +1,12 @@
-//! Loads the CA from a directory, and issues certificates.
+//! The CA of a directory: its flag, how it is loaded, and the certificates that it issues.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use clap::Args;
 use rcgen::{
-    CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    PublicKeyData,
+    CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PublicKeyData,
 };
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -20,17 +21,18 @@ use crate::security::{clean_pem, read_secret};
 /// The name of the CA's files.
 pub(super) const CA_NAME: &str = "ca";
 
+/// The directory of certificates and keys.
+#[derive(Args, Clone, Debug)]
+pub(super) struct CertsDirArgs {
+    /// The CA's directory, where new files are written, too
+    #[arg(long, env = "PROGLOG_OUT", value_name = "DIR", default_value = "certs")]
+    pub(super) out: PathBuf,
+}
+
 pub(super) struct Ca {
     issuer: Issuer<'static, KeyPair>,
     /// The CA's expiry, in Unix seconds.
     not_after: u64,
-}
-
-/// A new certificate and its key, as PEM.
-pub(super) struct IssuedCertificate {
-    pub(super) certificate: String,
-    pub(super) key: String,
-    pub(super) period: Period,
 }
 
 impl Ca {
@@ -54,13 +56,14 @@ impl Ca {
         Ok(Ca { issuer, not_after })
     }
 
-    /// Signs a certificate for these purposes, with a new key.
+    /// Signs a certificate for these purposes, and writes it to `files` with its new key.
     pub(super) fn issue(
         &self,
         mut params: CertificateParams,
         purposes: &[ExtendedKeyUsagePurpose],
         days: u32,
-    ) -> Result<IssuedCertificate, rcgen::Error> {
+        files: &CertificateFiles,
+    ) -> anyhow::Result<Period> {
         let period = Period::from_now(days).until(self.not_after);
         period.set(&mut params);
         params.is_ca = IsCa::ExplicitNoCa;
@@ -68,9 +71,17 @@ impl Ca {
         params.extended_key_usages = purposes.to_vec();
         params.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate()?;
-        let certificate = params.signed_by(&key, &self.issuer)?.pem();
-        Ok(IssuedCertificate { certificate, key: key.serialize_pem(), period })
+        files.write(&params.signed_by(&key, &self.issuer)?.pem(), &key.serialize_pem())?;
+        Ok(period)
     }
+}
+
+/// Parameters of a certificate whose only name is `common_name`.
+pub(super) fn params(common_name: &str) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, common_name);
+    params
 }
 
 fn load_key(path: &Path) -> Result<KeyPair, Failure> {

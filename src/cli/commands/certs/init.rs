@@ -3,11 +3,10 @@
 use clap::Args;
 use rcgen::{BasicConstraints, IsCa, KeyPair, KeyUsagePurpose};
 
-use super::ca::CA_NAME;
+use super::ca::{CA_NAME, CertsDirArgs, params};
 use super::certificate_files::CertificateFiles;
-use super::common::{CertsDirArgs, params};
 use super::period::{Period, days};
-use super::report::{CertificateFacts, CertificateReport, word};
+use super::report::{CertificateReport, word};
 
 const SUBJECT: &str = "proglog CA";
 
@@ -49,15 +48,8 @@ pub(super) fn run(args: &InitArgs) -> anyhow::Result<CertificateReport> {
     // Only the directory's name tells that a CA is for a cluster's nodes. The manual calls it `peers`.
     let is_for_peers = dir.file_name().is_some_and(|name| name.to_string_lossy().contains("peer"));
     let peer = if is_for_peers { " --peer" } else { "" };
-    Ok(CertificateReport::new(
-        &pair,
-        CertificateFacts {
-            what: "CA",
-            subject: SUBJECT,
-            names: &[],
-            not_after: period.end(),
-            about_key: "its key; anyone who has it can make trusted certificates",
-            next: format!("proglog certs server{out}{peer} --name localhost --name 127.0.0.1"),
-        },
-    ))
+    let next = format!("proglog certs server{out}{peer} --name localhost --name 127.0.0.1");
+    let mut report = CertificateReport::new(&pair, "CA", SUBJECT, period, next);
+    report.about_key = "its key; anyone who has it can make trusted certificates";
+    Ok(report)
 }

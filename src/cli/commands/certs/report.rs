@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::certificate_files::CertificateFiles;
+use super::period::Period;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::output::print_json;
 
@@ -18,35 +19,31 @@ pub(super) struct CertificateReport {
     what: &'static str,
     subject: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    names: Vec<String>,
+    pub(super) names: Vec<String>,
     not_after: String,
     #[serde(skip)]
-    about_key: &'static str,
+    pub(super) about_key: &'static str,
     /// The command to run next.
     next: String,
 }
 
-/// The facts that are printed about a certificate.
-pub(super) struct CertificateFacts<'a> {
-    pub(super) what: &'static str,
-    pub(super) subject: &'a str,
-    pub(super) names: &'a [String],
-    pub(super) not_after: String,
-    pub(super) about_key: &'static str,
-    pub(super) next: String,
-}
-
 impl CertificateReport {
-    pub(super) fn new(pair: &CertificateFiles, about: CertificateFacts<'_>) -> CertificateReport {
+    pub(super) fn new(
+        pair: &CertificateFiles,
+        what: &'static str,
+        subject: &str,
+        period: Period,
+        next: String,
+    ) -> CertificateReport {
         CertificateReport {
             certificate: pair.certificate.display().to_string(),
             key: pair.key.display().to_string(),
-            what: about.what,
-            subject: about.subject.to_owned(),
-            names: about.names.to_vec(),
-            not_after: about.not_after,
-            about_key: about.about_key,
-            next: about.next,
+            what,
+            subject: subject.to_owned(),
+            names: Vec::new(),
+            not_after: period.end(),
+            about_key: "its key; keep it secret",
+            next,
         }
     }
 

@@ -1,14 +1,13 @@
-//! `proglog certs server`: makes a server's certificate.
+//! `proglog certs server` and `certs client`: the certificates that the CA issues.
 
 use clap::Args;
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose};
 
-use super::ca::Ca;
+use super::ca::{Ca, CertsDirArgs, params};
 use super::certificate_files::CertificateFiles;
-use super::common::{CertsDirArgs, params};
-use super::names::{parse_common_name, parse_host};
+use super::names::{parse_client_name, parse_common_name, parse_host};
 use super::period::days;
-use super::report::{CertificateFacts, CertificateReport, word};
+use super::report::{CertificateReport, word};
 use crate::cli::reporting::failure::Failure;
 
 /// Issue a server certificate
@@ -40,7 +39,7 @@ pub(super) struct ServerCertArgs {
     force: bool,
 }
 
-pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
+pub(super) fn server(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
     let dir = &args.dir.out;
     let first = args.names.first().map_or("server", String::as_str);
     let cn = match &args.cn {
@@ -59,8 +58,7 @@ pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
     // Nodes connect to each other, so each is also a client.
     let purposes = [ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let purposes = if args.peer { &purposes[..] } else { &purposes[..1] };
-    let issued = ca.issue(subject, purposes, args.days)?;
-    pair.write(&issued.certificate, &issued.key)?;
+    let period = ca.issue(subject, purposes, args.days, &pair)?;
 
     let peer = if args.peer { "peer-" } else { "" };
     let ca_flag = if args.peer { "--peer-tls-ca" } else { "--tls-client-ca" };
@@ -70,15 +68,44 @@ pub(super) fn run(args: &ServerCertArgs) -> anyhow::Result<CertificateReport> {
         word(&pair.key),
         word(&dir.join("ca.pem")),
     );
-    Ok(CertificateReport::new(
-        &pair,
-        CertificateFacts {
-            what: "server",
-            subject: &cn,
-            names: &args.names,
-            not_after: issued.period.end(),
-            about_key: "its key; keep it secret",
-            next,
-        },
-    ))
+    let mut report = CertificateReport::new(&pair, "server", &cn, period, next);
+    report.names.clone_from(&args.names);
+    Ok(report)
+}
+
+/// Issue a client certificate for mutual TLS; ACLs identify the client by its common name
+#[derive(Args, Clone, Debug)]
+pub(super) struct ClientCertArgs {
+    /// The common name; the files are named after it
+    #[arg(long, env = "PROGLOG_CN", value_name = "NAME", value_parser = parse_client_name)]
+    cn: String,
+
+    /// For how many days it is valid, at most as long as the CA
+    #[arg(long, env = "PROGLOG_DAYS", value_name = "N", default_value = "90")]
+    #[arg(value_parser = days())]
+    days: u32,
+
+    #[command(flatten)]
+    dir: CertsDirArgs,
+
+    /// Replace an existing certificate
+    #[arg(long)]
+    force: bool,
+}
+
+pub(super) fn client(args: &ClientCertArgs) -> anyhow::Result<CertificateReport> {
+    let dir = &args.dir.out;
+    let pair = CertificateFiles::new(dir, &args.cn).replacing(args.force);
+    pair.check_free().map_err(|failure| failure.hint("--force replaces it"))?;
+
+    let purposes = [ExtendedKeyUsagePurpose::ClientAuth];
+    let period = Ca::load(dir)?.issue(params(&args.cn), &purposes, args.days, &pair)?;
+
+    let next = format!(
+        "proglog read --server localhost:8400 --tls-ca {} --client-cert {} --client-key {}",
+        word(&dir.join("ca.pem")),
+        word(&pair.certificate),
+        word(&pair.key),
+    );
+    Ok(CertificateReport::new(&pair, "client", &args.cn, period, next))
 }
