@@ -12,7 +12,6 @@ mod long_lines;
 mod pipe_state;
 mod pipeline;
 mod placement;
-mod record_fault;
 mod rotating_sink;
 #[cfg(feature = "program")]
 mod schema_check;

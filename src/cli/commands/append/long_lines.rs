@@ -14,7 +14,7 @@ const MAX_CHARACTER_BYTES: usize = 4;
 
 /// Takes a long line part by part, and returns its records.
 pub(crate) struct LineSplitter<'a> {
-    max_record_bytes: u64,
+    pub(crate) max_record_bytes: u64,
     warn: &'a dyn Fn(&str),
     warned_at: Option<Instant>,
     /// The key and the headers of the line that has begun.
@@ -26,10 +26,6 @@ pub(crate) struct LineSplitter<'a> {
 impl<'a> LineSplitter<'a> {
     pub(crate) fn new(max_record_bytes: u64, warn: &'a dyn Fn(&str)) -> LineSplitter<'a> {
         LineSplitter { max_record_bytes, warn, warned_at: None, begun: None, rest: BytesMut::new() }
-    }
-
-    pub(crate) const fn max_record_bytes(&self) -> u64 {
-        self.max_record_bytes
     }
 
     /// Whether a line has begun, and hasn't ended.
