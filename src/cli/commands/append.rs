@@ -19,12 +19,8 @@ mod schema_check;
 mod server;
 mod sink;
 mod tally;
-mod unused_flags;
 
 use std::io::{ErrorKind, Write};
-
-use clap::ArgMatches;
-use clap::parser::ValueSource;
 
 use self::inputs::Input;
 use self::tally::Tally;
@@ -44,7 +40,7 @@ pub(crate) fn run(
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     args.check(context)?;
-    unused_flags::note(&args, context);
+    args.note_unused(context);
 
     let inputs = Input::all(&args.files);
     inputs::check(&inputs).map_err(|failure| match &args.meant_record {
@@ -56,7 +52,7 @@ pub(crate) fn run(
     let own = (has_file && args.server.server.is_none()).then(|| LogFiles::of(&[&context.dir]));
     inputs.iter().try_for_each(|input| input.check_is_no_output(own.as_ref(), prints_offsets))?;
 
-    let from_environment = note(&args.from_environment);
+    let from_environment = args.from_environment.join(", ");
     let ended = match args.server.server.clone() {
         #[cfg(feature = "program")]
         Some(address) => server::append(&address, args, inputs, context, out),
@@ -65,8 +61,10 @@ pub(crate) fn run(
             directory::append(args, inputs, context, out)
         }
     };
-    // The notes are printed after a failure, too: a format from the environment may be the cause.
-    from_environment.iter().for_each(|note| context.note(note));
+    // The note is printed after a failure, too: a format from the environment may be the cause.
+    if !from_environment.is_empty() {
+        context.note(&format!("the environment sets {from_environment}"));
+    }
 
     let (tally, signal) = ended?;
     if !prints_offsets {
@@ -86,30 +84,4 @@ fn summarize(tally: &Tally, context: &Context, out: &mut impl Write) -> Result<(
         Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(tally.not_printed(&error)),
         _ => Ok(()),
     }
-}
-
-/// Flags that change the records, by their ids in clap, and their names in the note.
-const SHAPING: [(&str, &str); 4] = [
-    ("key", "--key (PROGLOG_KEY)"),
-    ("header", "--header (PROGLOG_HEADER)"),
-    ("format", "--format (PROGLOG_FORMAT)"),
-    ("delimiter", "--delimiter (PROGLOG_DELIMITER)"),
-];
-
-/// Flags about records that the environment sets, perhaps without the user's knowledge: in the shell's profile, or in a
-/// file of a service manager. A note names them.
-impl AppendArgs {
-    /// Remembers which of these flags have their value from the environment.
-    pub(crate) fn note_environment(&mut self, matches: &ArgMatches) {
-        let Some((_, matches)) = matches.subcommand() else { return };
-        let is_set = |id: &str| matches.value_source(id) == Some(ValueSource::EnvVariable);
-        let set = SHAPING.iter().filter(|(id, _)| is_set(id));
-        self.from_environment = set.map(|(_, flag)| *flag).collect();
-    }
-}
-
-/// The note that names the flags, if there are any.
-fn note(flags: &[&str]) -> Option<String> {
-    let flags = flags.join(", ");
-    (!flags.is_empty()).then(|| format!("the environment sets {flags}"))
 }

@@ -4,17 +4,18 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::parser::ValueSource;
+use clap::{ArgMatches, Args, ValueEnum};
 
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::parsing::typed_flags::TypedFlags;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::quoted;
+use crate::cli::reporting::output::{exact_bytes, quoted};
 use crate::cli::reporting::suggestions::fill_name;
 use crate::error::StableCode;
-use crate::log::{CatalogReader, Header, LogName, LogSettings};
+use crate::log::{CatalogReader, Header, LogConfig, LogName, LogSettings};
 use crate::records::partitioner::{PartitionChoice, Partitioner};
 use crate::retention::Retention;
 use crate::retention::rotation::{Obstacle, RotationConfig};
@@ -51,6 +52,14 @@ stored. With --output json, it has the fields `partitions`, `stored_partitions`,
 
 const MAX_RECORD_BYTES_HELP: &str =
     "Reject records larger than this, counting key and headers; --rotate splits such lines instead";
+
+/// Flags that change the records, by their ids in clap, and their names in the note.
+const SHAPING: [(&str, &str); 4] = [
+    ("key", "--key (PROGLOG_KEY)"),
+    ("header", "--header (PROGLOG_HEADER)"),
+    ("format", "--format (PROGLOG_FORMAT)"),
+    ("delimiter", "--delimiter (PROGLOG_DELIMITER)"),
+];
 
 /// The value of `--timestamp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -251,6 +260,48 @@ impl AppendArgs {
         }
     }
 
+    /// Remembers which flags about the records come from the environment, so that a note can name them. The user may
+    /// not know of a variable in the shell's profile, or in a file of a service manager.
+    pub(crate) fn note_environment(&mut self, matches: &ArgMatches) {
+        let Some((_, matches)) = matches.subcommand() else { return };
+        let is_set = |id: &str| matches.value_source(id) == Some(ValueSource::EnvVariable);
+        let set = SHAPING.iter().filter(|(id, _)| is_set(id));
+        self.from_environment = set.map(|(_, flag)| *flag).collect();
+    }
+
+    /// Reports the flags that other flags make useless.
+    pub(super) fn note_unused(&self, context: &Context) {
+        let note = |flag, when| self.typed.note_no_effect(&[flag], when, context);
+        if self.topic.is_none() {
+            note("--partitioner", "without --topic");
+        } else if matches!(self.partition, Some(PartitionChoice::Number(_))) {
+            note("--partitioner", "if --partition names a partition");
+        }
+        if self.server.server.is_some() {
+            note("--max-timestamp-ahead", "with --server, since the server's own flag counts");
+        }
+        if !self.rotation.is_on() {
+            note("--hold-bytes", "without --rotate");
+        }
+        if self.timestamp == TimestampSource::Input && self.format != InputFormat::Json {
+            note("--timestamp", "without --format json, since no other input has times");
+        }
+    }
+
+    /// Reports the flags that a log's own settings override. `config` is the one in force.
+    pub(super) fn note_overridden(&self, config: &LogConfig, context: &Context) {
+        for (flag, given, used) in [
+            ("--segment-bytes", self.log.segment_bytes, config.segment_bytes),
+            ("--max-record-bytes", self.log.max_record_bytes, config.max_record_bytes),
+        ] {
+            if given != used {
+                let when =
+                    format!("here, since the log's own settings make it {}", exact_bytes(used));
+                self.typed.note_no_effect(&[flag], &when, context);
+            }
+        }
+    }
+
     /// Rejects the inputs and the targets that can't be rotated.
     fn check_rotation(&self) -> Result<(), Failure> {
         let only_for = |what: &str, hint: &str| {
@@ -289,8 +340,6 @@ fn parse_separator(text: &str) -> Result<Box<[u8]>, String> {
         Err(_) => Ok(text.as_bytes().into()),
     }
 }
-
-// The flags of `append` that keep a service's log within its limits, and the logs for which they are refused.
 
 /// The flags that make `append` remove records have no variables, since those of a server would reach every script.
 #[derive(Args, Clone, Debug)]

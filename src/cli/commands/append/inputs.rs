@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::os::fd::AsFd;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -97,22 +97,18 @@ impl Input {
 
 /// Fails if a file can't be read, before anything is appended.
 pub(crate) fn check(inputs: &[Input]) -> Result<(), Failure> {
-    inputs.iter().try_for_each(|input| match input {
-        Input::Stdin => Ok(()),
-        Input::File(path) => check_file(path),
-    })
-}
-
-fn check_file(path: &Path) -> Result<(), Failure> {
-    let metadata = path.metadata().map_err(|error| Failure::io("read", path, &error))?;
-    if metadata.is_dir() {
-        let error = io::Error::from(io::ErrorKind::IsADirectory);
-        let hint = if is_log(path) {
-            "name the log to append to with --dir"
-        } else {
-            "name the files in it one by one"
-        };
-        return Err(Failure::io("read", path, &error).hint(hint));
+    for input in inputs {
+        let Input::File(path) = input else { continue };
+        let metadata = path.metadata().map_err(|error| Failure::io("read", path, &error))?;
+        if metadata.is_dir() {
+            let error = io::Error::from(io::ErrorKind::IsADirectory);
+            let hint = if is_log(path) {
+                "name the log to append to with --dir"
+            } else {
+                "name the files in it one by one"
+            };
+            return Err(Failure::io("read", path, &error).hint(hint));
+        }
     }
     Ok(())
 }
@@ -147,7 +143,6 @@ pub(crate) struct InputReader {
 }
 
 impl InputReader {
-    /// Starts reading.
     pub(crate) fn start(self) {
         // Nobody joins this thread, because it may wait for standard input forever. It writes nothing.
         std::thread::spawn(move || {
@@ -167,8 +162,9 @@ impl InputReader {
             Input::Stdin => File::from(io::stdin().as_fd().try_clone_to_owned()?),
             Input::File(path) => File::open(path)?,
         };
+        let delimiter = self.delimiter;
         Ok(match self.pipe.clone() {
-            Some(pipe) => Box::new(PipeInput::new(file, self.delimiter, pipe)),
+            Some(state) => Box::new(PipeInput { file, delimiter, state, is_in_line: false }),
             None => Box::new(file),
         })
     }
@@ -213,18 +209,12 @@ impl InputReader {
 const MAX_WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
 
 /// An input that ends with its current line once the command is stopping.
-pub(super) struct PipeInput {
+struct PipeInput {
     /// Has no buffer, which would read ahead.
     file: File,
     delimiter: Delimiter,
     state: Arc<PipeState>,
     is_in_line: bool,
-}
-
-impl PipeInput {
-    pub(super) const fn new(file: File, delimiter: Delimiter, state: Arc<PipeState>) -> PipeInput {
-        PipeInput { file, delimiter, state, is_in_line: false }
-    }
 }
 
 impl Read for PipeInput {

@@ -16,7 +16,7 @@ use crate::cli::system::blocking_client::BlockingClient;
 use crate::cli::target;
 use crate::client::{LogStatus, TopicProducer, TopicProducerConfig};
 use crate::error::StableCode;
-use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, LogSummary, Offset, TimeRules};
+use crate::log::{DEFAULT_MAX_RECORD_BYTES, LogError, LogName, Offset, TimeRules};
 use crate::records::partitioner::KeyCheck;
 use crate::service::Batch;
 
@@ -73,7 +73,7 @@ pub(super) fn append(
     // A client that may not read isn't checked, so that the server logs no further denial.
     let logs = match &topic {
         _ if status.is_none() || context.quiet => Vec::new(),
-        Some(topic) => topic.partitions(),
+        Some(topic) => topic.producer.borrow().logs().cloned().collect(),
         None => Vec::from_iter(server.call(server.client.describe_log(&name)).ok()),
     };
     let reader = target::Target::Server(server.clone());
@@ -139,10 +139,6 @@ impl<'a> ServerTopic<'a> {
         let producer =
             server.call(server.client.topic_producer(topic, TopicProducerConfig::default()))?;
         Ok(ServerTopic { server, producer: RefCell::new(producer) })
-    }
-
-    fn partitions(&self) -> Vec<LogSummary> {
-        self.producer.borrow().logs().cloned().collect()
     }
 }
 

@@ -56,19 +56,13 @@ impl Tally {
 
     /// The end of an error message: what was appended before the failure.
     pub(crate) fn describe(&self) -> String {
-        let records = self.records;
+        let verb = if self.records == 1 { "was" } else { "were" };
+        let appended = format!("{} {verb} appended", counted(self.records, "record"));
         match self.last_offset() {
-            _ if records == 0 => "nothing was appended".into(),
-            Some(last) if records == 1 => format!("1 record was appended before, at offset {last}"),
-            Some(last) => {
-                format!("{records} records were appended before, the last at offset {last}")
-            }
-            None if records == 1 => {
-                format!("in all, 1 record was appended: {}", self.describe_partitions())
-            }
-            None => {
-                format!("in all, {records} records were appended: {}", self.describe_partitions())
-            }
+            _ if self.records == 0 => "nothing was appended".into(),
+            Some(last) if self.records == 1 => format!("{appended} before, at offset {last}"),
+            Some(last) => format!("{appended} before, the last at offset {last}"),
+            None => format!("in all, {appended}: {}", self.describe_partitions()),
         }
     }
 
