@@ -15,9 +15,6 @@ use std::path::{self, Component, Path, PathBuf};
 use clap::Args;
 use rustix::fs::Mode;
 
-use self::age_watch::AgeWatch;
-#[cfg(feature = "program")]
-use self::metrics_port::MetricsPort;
 use self::run::{Run, is_signal};
 #[cfg(feature = "program")]
 use super::serve::ListenAddress;
@@ -177,9 +174,9 @@ pub(crate) fn run(
         check_local(&args.destination)?;
         let path = &home::directory(&args.destination);
         #[cfg(feature = "program")]
-        if let Some(kafka) = args.kafka.to_run(args.follow, args.server.retry_for)? {
+        if let Some(config) = args.kafka.to_config(args.follow, args.server.retry_for)? {
             check_outside_servers(path)?;
-            return kafka.copy_to(path, &options, run, out);
+            return kafka::copy_to(&config, args.follow, path, &options, run, out);
         }
 
         if args.server.server.is_some() {
@@ -193,10 +190,10 @@ pub(crate) fn run(
         run.time.set(copy_time::read(path));
         #[cfg(feature = "program")]
         let _port = match &args.metrics_addr {
-            Some(address) if args.follow => Some(MetricsPort::open(address, &run.time, context)?),
+            Some(address) if args.follow => Some(metrics_port::open(address, &run.time, context)?),
             _ => None,
         };
-        let _watch = args.follow.then(|| AgeWatch::start(&run.time)).transpose()?;
+        let _watch = args.follow.then(|| age_watch::start(&run.time)).transpose()?;
         let log = &LogName::default();
         let source =
             &mut args.server.lasting_target(&context.root, log, args.follow, &run.signals)?;

@@ -36,30 +36,24 @@ impl SharedTime {
     }
 }
 
-/// The thread ends when this is dropped.
-pub(super) struct AgeWatch {
-    _alive: mpsc::Sender<()>,
-}
-
-impl AgeWatch {
-    pub(super) fn start(time: &SharedTime) -> Result<AgeWatch, Failure> {
-        let time = time.clone();
-        let (alive, ended) = mpsc::channel();
-        let watch = move || {
-            let begun = Instant::now();
-            let mut warnings = Warnings::default();
-            while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let as_of = time.get();
-                let age = as_of.as_ref().and_then(age);
-                if let Some(warning) = warnings.next(as_of.as_ref(), age, begun.elapsed()) {
-                    tracing::warn!("{warning}");
-                }
+/// Starts the thread. It ends when the returned sender is dropped.
+pub(super) fn start(time: &SharedTime) -> Result<mpsc::Sender<()>, Failure> {
+    let time = time.clone();
+    let (alive, ended) = mpsc::channel();
+    let watch = move || {
+        let begun = Instant::now();
+        let mut warnings = Warnings::default();
+        while ended.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            let as_of = time.get();
+            let age = as_of.as_ref().and_then(age);
+            if let Some(warning) = warnings.next(as_of.as_ref(), age, begun.elapsed()) {
+                tracing::warn!("{warning}");
             }
-        };
-        let spawned = thread::Builder::new().name("proglog-age".into()).spawn(watch);
-        spawned.map_err(|error| failed("start the thread that watches the copy's age", &error))?;
-        Ok(AgeWatch { _alive: alive })
-    }
+        }
+    };
+    let spawned = thread::Builder::new().name("proglog-age".into()).spawn(watch);
+    spawned.map_err(|error| failed("start the thread that watches the copy's age", &error))?;
+    Ok(alive)
 }
 
 /// `None` if the copy has no time, or one that can't be right.

@@ -70,13 +70,6 @@ pub(super) struct KafkaArgs {
     pub(super) is_final: bool,
 }
 
-/// A backup of Kafka whose flags are valid.
-pub(super) struct KafkaRun {
-    config: KafkaConfig,
-    follows: bool,
-    is_final: bool,
-}
-
 impl KafkaArgs {
     /// Only the command line counts here, because the environment may have defaults for other commands.
     pub(super) fn check_flags(&self, matches: &ArgMatches) -> Result<(), Failure> {
@@ -103,12 +96,12 @@ impl KafkaArgs {
         }
     }
 
-    /// `None` without `--kafka`.
-    pub(super) fn to_run(
+    /// The client's configuration, or `None` without `--kafka`.
+    pub(super) fn to_config(
         &self,
         follows: bool,
         retry_for: Option<Duration>,
-    ) -> Result<Option<KafkaRun>, Failure> {
+    ) -> Result<Option<KafkaConfig>, Failure> {
         let Some(brokers) = &self.kafka else { return Ok(None) };
         if follows && self.is_final {
             return Err(Failure::usage("--final can't be used with --follow").hint(
@@ -121,89 +114,82 @@ impl KafkaArgs {
         let default = if follows { RETRY_WHILE_FOLLOWING } else { config.retry_for };
         config.retry_for = retry_for.unwrap_or(default);
         config.contact_for = retry_for.unwrap_or(config.contact_for);
-        Ok(Some(KafkaRun { config, follows, is_final: self.is_final }))
+        Ok(Some(config))
     }
 }
 
-impl KafkaRun {
-    /// Runs the passes, and prints the summary. The destination is created only once Kafka has responded.
-    pub(super) fn copy_to(
-        &self,
-        path: &Path,
-        options: &Options,
-        run: &Run<'_>,
-        out: &mut impl Write,
-    ) -> anyhow::Result<()> {
-        self.config.notes.iter().for_each(|note| run.context.note(note));
-        let failed = |error| run.failure(&error);
-        let workers = &Workers::new(&self.config, &run.stop).map_err(failed)?;
-        let source =
-            SourceCluster::new(workers.client(), options, self.follows, run).map_err(failed)?;
-        let backup = &open_backup(path, options, Offset(0)).map_err(failed)?;
-        let session = run.session(backup, path, options);
-        let mut pass = KafkaPass::new(session, workers, source, self.follows).map_err(failed)?;
+/// Runs the passes, and prints the summary. The destination is created only once Kafka has responded.
+pub(super) fn copy_to(
+    config: &KafkaConfig,
+    follows: bool,
+    path: &Path,
+    options: &Options,
+    run: &Run<'_>,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
+    config.notes.iter().for_each(|note| run.context.note(note));
+    let failed = |error| run.failure(&error);
+    let workers = &Workers::new(config, &run.stop).map_err(failed)?;
+    let source = SourceCluster::new(workers.client(), options, follows, run).map_err(failed)?;
+    let backup = &open_backup(path, options, Offset(0)).map_err(failed)?;
+    let session = run.session(backup, path, options);
+    let mut pass = KafkaPass::new(session, workers, source, follows).map_err(failed)?;
 
-        let result =
-            run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), self.follows, out);
+    let result = run.repeat(session, |is_first, outcome| pass.run(is_first, outcome), follows, out);
 
-        let stopped = run.signals.check();
-        let is_stopped = stopped.is_err();
-        // A closed standard output counts as success, so it must not hide that the copy isn't final.
-        let checks_final =
-            self.is_final && !result.as_ref().is_err_and(anyhow::Error::is::<Failure>);
-        if checks_final {
-            // A signal may have come after the pass has last looked for one.
-            stopped?;
+    let stopped = run.signals.check();
+    let is_stopped = stopped.is_err();
+    // A closed standard output counts as success, so it must not hide that the copy isn't final.
+    let checks_final =
+        options.is_final && !result.as_ref().is_err_and(anyhow::Error::is::<Failure>);
+    if checks_final {
+        // A signal may have come after the pass has last looked for one.
+        stopped?;
+    }
+    if !pass.has_finished_once || (is_stopped && !follows) {
+        return result;
+    }
+
+    let comparison = match compare(config, &pass, workers, is_stopped).map_err(failed) {
+        Ok(comparison) => comparison,
+        Err(failure) if checks_final => return Err(failure.into()),
+        Err(failure) if is_signal(&failure) => {
+            return result.and(Err(failure.into()));
         }
-        if !pass.has_finished_once || (is_stopped && !self.follows) {
+        Err(failure) => {
+            tracing::warn!("the copy can't be compared with Kafka: {}", failure.message);
             return result;
         }
+    };
 
-        let comparison = match self.compare(&pass, workers, is_stopped).map_err(failed) {
-            Ok(comparison) => comparison,
-            Err(failure) if checks_final => return Err(failure.into()),
-            Err(failure) if is_signal(&failure) => {
-                return result.and(Err(failure.into()));
-            }
-            Err(failure) => {
-                tracing::warn!("the copy can't be compared with Kafka: {}", failure.message);
-                return result;
-            }
-        };
-
-        let printed = print(&comparison, run.context, out);
-        if checks_final {
-            final_check::note_left_out(&session).map_err(failed)?;
-            final_check::check(&comparison).map_err(failed)?;
-            final_check::store_result(&session).map_err(failed)?;
-        }
-        result.and(printed.map_err(Into::into))
+    let printed = print(&comparison, run.context, out);
+    if checks_final {
+        final_check::note_left_out(&session).map_err(failed)?;
+        final_check::check(&comparison).map_err(failed)?;
+        final_check::store_result(&session).map_err(failed)?;
     }
+    result.and(printed.map_err(Into::into))
+}
 
-    /// Compares the copy with what Kafka has now.
-    fn compare(
-        &self,
-        pass: &KafkaPass<'_>,
-        workers: &Workers,
-        is_stopped: bool,
-    ) -> Result<Comparison, BackupError> {
-        if !is_stopped {
-            return pass.compare(workers.client());
-        }
-        // The signal has ended all calls of the workers' clients.
-        let mut config = self.config.clone();
-        config.retry_for = RETRY_AFTER_SIGNAL;
-        config.contact_for = RETRY_AFTER_SIGNAL;
-        pass.compare(&KafkaClient::new(config, || false)?)
+/// Compares the copy with what Kafka has now.
+fn compare(
+    config: &KafkaConfig,
+    pass: &KafkaPass<'_>,
+    workers: &Workers,
+    is_stopped: bool,
+) -> Result<Comparison, BackupError> {
+    if !is_stopped {
+        return pass.compare(workers.client());
     }
+    // The signal has ended all calls of the workers' clients.
+    let mut config = config.clone();
+    config.retry_for = RETRY_AFTER_SIGNAL;
+    config.contact_for = RETRY_AFTER_SIGNAL;
+    pass.compare(&KafkaClient::new(config, || false)?)
 }
 
 /// Prints how a copy compares with Kafka: a table of topics and one of groups, or one JSON document.
-pub(super) fn print(
-    comparison: &Comparison,
-    context: &Context,
-    out: &mut impl Write,
-) -> io::Result<()> {
+fn print(comparison: &Comparison, context: &Context, out: &mut impl Write) -> io::Result<()> {
     if let Some(error) = &comparison.maybe_hidden {
         context.note(&format!("Kafka may have more groups than it has listed: {error}"));
     }

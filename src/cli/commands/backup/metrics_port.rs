@@ -31,30 +31,23 @@ const CONNECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause after a connection couldn't be accepted, perhaps for lack of files.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// The port closes when this is dropped.
-pub(super) struct MetricsPort {
-    _runtime: Runtime,
-}
-
-impl MetricsPort {
-    pub(super) fn open(
-        address: &ListenAddress,
-        time: &SharedTime,
-        context: &Context,
-    ) -> Result<MetricsPort, Failure> {
-        let cannot_listen = |error: io::Error| {
-            Failure::new(StableCode::Io, format!("{CANNOT_LISTEN} {address}: {error}"))
-                .hint("give --metrics-addr an address of this machine with a free port")
-        };
-        let runtime = runtime()?;
-        let addresses = address.resolve().map_err(cannot_listen)?;
-        let listener =
-            runtime.block_on(TcpListener::bind(&addresses[..])).map_err(cannot_listen)?;
-        let bound = listener.local_addr().map_err(cannot_listen)?;
-        context.note(&format!("the copy's age is at http://{bound}/metrics"));
-        runtime.spawn(accept(listener, time.clone()));
-        Ok(MetricsPort { _runtime: runtime })
-    }
+/// Opens the port. It closes when the returned runtime is dropped.
+pub(super) fn open(
+    address: &ListenAddress,
+    time: &SharedTime,
+    context: &Context,
+) -> Result<Runtime, Failure> {
+    let cannot_listen = |error: io::Error| {
+        Failure::new(StableCode::Io, format!("{CANNOT_LISTEN} {address}: {error}"))
+            .hint("give --metrics-addr an address of this machine with a free port")
+    };
+    let runtime = runtime()?;
+    let addresses = address.resolve().map_err(cannot_listen)?;
+    let listener = runtime.block_on(TcpListener::bind(&addresses[..])).map_err(cannot_listen)?;
+    let bound = listener.local_addr().map_err(cannot_listen)?;
+    context.note(&format!("the copy's age is at http://{bound}/metrics"));
+    runtime.spawn(accept(listener, time.clone()));
+    Ok(runtime)
 }
 
 async fn accept(listener: TcpListener, time: SharedTime) {

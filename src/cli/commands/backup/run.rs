@@ -234,24 +234,18 @@ fn print_log(log: &Copied, context: &Context, out: &mut impl Write) -> io::Resul
 
 /// Warns of the copies that couldn't be compared with the source, unless this run has `warned` of them already.
 fn warn_of_uncompared(outcome: &Outcome, warned: &mut BTreeSet<LogName>) {
+    let mut name_new = |mut logs: Vec<&LogName>| {
+        logs.retain(|name| warned.insert(LogName::clone(name)));
+        named("log", &Vec::from_iter(logs.into_iter().map(LogName::as_str)))
+    };
     let uncompared = outcome.logs.iter().filter(|log| log.is_uncompared).map(|log| &log.name);
-    let new = Vec::from_iter(
-        uncompared.filter(|name| warned.insert(LogName::clone(name))).map(LogName::as_str),
-    );
-    if let Some(logs) = named("log", &new) {
+    if let Some(logs) = name_new(uncompared.collect()) {
         tracing::warn!(
             "{logs}: the backup can't be compared with the source, because the records for that are removed or \
              lost. If the source was replaced or restored, start another backup in a new directory"
         );
     }
-    let new = Vec::from_iter(
-        outcome
-            .hidden
-            .iter()
-            .filter(|name| warned.insert(LogName::clone(name)))
-            .map(LogName::as_str),
-    );
-    if let Some(logs) = named("log", &new) {
+    if let Some(logs) = name_new(outcome.hidden.iter().collect()) {
         tracing::warn!(
             "{logs}: not listed by the source, so the backup may be out of date. Check the permission `consume`"
         );
