@@ -27,35 +27,28 @@ pub(crate) struct Removed {
 }
 
 impl Removed {
-    /// `None` if the source still had all of the `restored` offsets.
-    pub(crate) fn among(
-        log: &LogName,
-        restored: Range<Offset>,
-        start: &SourceStart,
-    ) -> Option<Removed> {
-        let offsets = restored.start..restored.end.min(start.offset);
-        let may_revive_keys = restored.start < start.gap_start;
-        let kept_from = offsets.start;
-        (!offsets.is_empty()).then(|| Removed {
-            log: log.clone(),
-            offsets,
-            may_revive_keys,
-            kept_from,
-            groups_beyond: Vec::new(),
-        })
-    }
-
-    /// Finds out which of the records a server removes again, if the log `stored` in `dir` is restored with `limits`.
-    pub(crate) fn under(
-        self,
-        limits: LogSettings,
+    /// Examines the log `stored` in `dir`, of which the `restored` offsets get `limits`. `None` if the source still had
+    /// all of them.
+    pub(crate) fn find(
         dir: &CatalogReader,
         stored: &LogEntry,
-    ) -> Removed {
+        restored: Range<Offset>,
+        start: &SourceStart,
+        limits: LogSettings,
+    ) -> Option<Removed> {
+        let offsets = restored.start..restored.end.min(start.offset);
+        if offsets.is_empty() {
+            return None;
+        }
         // The restore itself reports a log that can't be read.
         let retained = dir.first_retained(stored, limits, now_us()).unwrap_or_default();
-        let kept_from = retained.clamp(self.offsets.start, self.offsets.end);
-        Removed { kept_from, groups_beyond: groups_from(stored, self.offsets.end), ..self }
+        Some(Removed {
+            log: stored.name.clone(),
+            may_revive_keys: restored.start < start.gap_start,
+            kept_from: retained.clamp(offsets.start, offsets.end),
+            groups_beyond: groups_from(stored, offsets.end),
+            offsets,
+        })
     }
 
     /// The offsets that come back to stay.
@@ -77,7 +70,7 @@ pub(super) fn warn_of_all(source: &Target, from: &Path) -> Result<(), Failure> {
         let start = starts.get(&log.id)?;
         // The restore itself reports a log that can't be opened.
         let restored = source.bounds_to_copy(log, Offset(0)).ok()?.offsets;
-        Some(Removed::among(&log.name, restored, start)?.under(log.settings, &dir, log))
+        Removed::find(&dir, log, restored, start, log.settings)
     };
     check(&Vec::from_iter(source.logs(None)?.iter().filter_map(find)), true)
 }

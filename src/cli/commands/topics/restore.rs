@@ -21,7 +21,7 @@ use serde_json::json;
 
 use self::bucket::ChosenBucketState;
 use self::directory::LockedDir;
-use self::hints::explain;
+use self::hints::{explain, explain_source};
 use self::report::Report;
 use crate::backup::Observer;
 use crate::backup::restore::{
@@ -49,7 +49,6 @@ use crate::log::{
 };
 use crate::text::words::{counted, named};
 use crate::wire::v1::{CheckRestoreResponse, RestoreChunk};
-use hints::explain_source;
 
 pub(super) use self::args::RestoreArgs;
 
@@ -65,11 +64,8 @@ pub(super) fn run(
     }
     let options = args.options();
     let Some(url) = args.bucket_url() else {
-        return RestoreRun { args, options: &options, bucket: None, context }.run(
-            args.backup_dir(),
-            || Ok(connect()?.0),
-            out,
-        );
+        let command = RestoreRun { args, options: &options, bucket: None, context };
+        return command.run(args.backup_dir(), || Ok(connect()?.0), out);
     };
 
     let server = connect()?.0;
@@ -190,13 +186,9 @@ impl RestoreRun<'_> {
         if let Some((state, _)) = self.bucket
             && args.new_name.is_none()
         {
-            let is_free = |topic: &&LogName| {
-                run.plan.existing_topics().iter().all(|taken| taken != topic.as_str())
-            };
-            state.check_not_early(
-                &Vec::from_iter(args.topics.iter().filter(is_free).map(|topic| (topic, None))),
-                args.accept_loss,
-            )?;
+            let is_free = |topic: &&LogName| !is_taken(&run.plan, topic.as_str());
+            let free = args.topics.iter().filter(is_free).map(|topic| (topic, None));
+            state.check_not_early(&Vec::from_iter(free), args.accept_loss)?;
         }
         let removed = find_removed(&run.plan, dir.source()?, &run.sources)?;
         removed::check(&removed, args.accept_loss)?;
@@ -221,10 +213,8 @@ impl RestoreRun<'_> {
         };
         report.print(place, context, out)?;
         // With --replace, a topic that wasn't deleted would keep its offsets.
-        let is_taken = |log: &&SourceLog| {
-            run.plan.existing_topics().iter().any(|taken| taken == log.entry.name.topic())
-        };
-        let deleted = Vec::from_iter(run.sources.iter().filter(|log| !is_taken(log)));
+        let is_deleted = |log: &&SourceLog| !is_taken(&run.plan, log.entry.name.topic());
+        let deleted = Vec::from_iter(run.sources.iter().filter(is_deleted));
         self.note_gaps(dir.source()?, &deleted)?;
         self.advise_flush();
         Ok(())
@@ -290,6 +280,10 @@ impl RestoreRun<'_> {
     }
 }
 
+fn is_taken(plan: &RestorePlan<'_>, topic: &str) -> bool {
+    plan.existing_topics().iter().any(|taken| taken == topic)
+}
+
 /// The records that the restore brings back although the backup's source had removed them.
 fn find_removed(
     plan: &RestorePlan<'_>,
@@ -298,12 +292,12 @@ fn find_removed(
 ) -> Result<Vec<Removed>, Failure> {
     let starts = backup.read(|dir| dir.source_starts())?;
     let find = |log: &SourceLog| {
-        let removed = Removed::among(&log.entry.name, log.offsets(), starts.get(&log.entry.id)?)?;
+        let start = starts.get(&log.entry.id)?;
         let mut limits = log.restored.entry.settings;
         let retention = plan.retention_of(&limits);
         limits.retain_age = retention.max_age;
         limits.retain_bytes = retention.max_bytes;
-        Some(removed.under(limits, backup.reader, &log.entry))
+        Removed::find(backup.reader, &log.entry, log.offsets(), start, limits)
     };
     Ok(sources.iter().filter_map(find).collect())
 }

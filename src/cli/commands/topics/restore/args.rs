@@ -142,21 +142,18 @@ impl RestoreArgs {
     }
 
     pub(super) fn options(&self) -> Options {
+        let mut settings = SettingsChange::default();
+        settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);
+        settings[SettingKey::RetainBytes] = self.retain_bytes.map(|setting| setting.0);
+        settings[SettingKey::Compact] = self.no_compact.then_some(Some(0));
+        let new_name = self.new_name.clone();
         Options {
             is_dry_run: self.dry_run,
             accepts_loss: self.accept_loss,
             partitioner: self.partitioner,
             keeps_partitions: self.keep_partitions,
-            alterations: self.alterations(),
+            alterations: Alterations { new_name, settings, ..Alterations::default() },
         }
-    }
-
-    fn alterations(&self) -> Alterations {
-        let mut settings = SettingsChange::default();
-        settings[SettingKey::RetainAge] = self.retain_age.map(|setting| setting.0);
-        settings[SettingKey::RetainBytes] = self.retain_bytes.map(|setting| setting.0);
-        settings[SettingKey::Compact] = self.no_compact.then_some(Some(0));
-        Alterations { new_name: self.new_name.clone(), settings, ..Alterations::default() }
     }
 
     /// Drops limits that come from a configuration file, since they are a server's.

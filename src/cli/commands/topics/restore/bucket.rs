@@ -76,33 +76,21 @@ impl ChosenBucketState {
     ) -> Result<ChosenBucketState, Failure> {
         let bucket = args.credentials.open_with_retries(url)?;
         let runtime = runtime()?;
+        let ask = |failure| ask_for_time(failure, &bucket, &runtime);
         let at = match args.at {
             Some(Time::Absolute(at)) => at,
             Some(Time::Relative) => {
                 let message = "--at has to be an absolute time, so that a repeated command takes the same state";
-                return Err(ask_for_time(Failure::usage(message), &bucket, &runtime));
+                return Err(ask(Failure::usage(message)));
             }
-            None => {
-                return Err(ask_for_time(
-                    Failure::usage("a restore from a bucket needs --at"),
-                    &bucket,
-                    &runtime,
-                ));
-            }
+            None => return Err(ask(Failure::usage("a restore from a bucket needs --at"))),
         };
         local_time::note(context, [at]);
 
         let scope = Scope::Topics(topics.to_vec());
-        let prepared = runtime.block_on(Restore::choose(
-            Arc::clone(&bucket),
-            scope,
-            Some(at.to_micros(0)),
-            None,
-        ));
-        let restore = prepared.map_err(|error| match Failure::from(error) {
-            failure if failure.code == StableCode::BucketRejected => {
-                ask_for_time(failure, &bucket, &runtime)
-            }
+        let chosen = Restore::choose(Arc::clone(&bucket), scope, Some(at.to_micros(0)), None);
+        let restore = runtime.block_on(chosen).map_err(|error| match Failure::from(error) {
+            failure if failure.code == StableCode::BucketRejected => ask(failure),
             failure => failure,
         })?;
         let state = ChosenBucketState { restore, url: bucket.url.clone(), runtime };

@@ -30,23 +30,16 @@ const ACCEPT_KEYS: &str = "add --accept-loss to restore the older records, and t
 
 impl RestoreArgs {
     /// Puts the topics of this run into the commands that the hint of its failure suggests.
-    pub(in crate::cli::commands::topics) fn name_topics(
-        &self,
-        error: anyhow::Error,
-    ) -> anyhow::Error {
-        let mut failure = match error.downcast::<Failure>() {
-            Ok(failure) => failure,
-            Err(other) => return other,
-        };
-        let restored = self.new_name.as_ref().map_or(&self.topics[..], std::slice::from_ref);
-        let names = Vec::from_iter(restored.iter().map(|topic| topic.as_str())).join(" ");
-        if let Some(hint) = &mut failure.hint {
+    pub(crate) fn name_topics(&self, mut error: anyhow::Error) -> anyhow::Error {
+        if let Some(Failure { hint: Some(hint), .. }) = error.downcast_mut::<Failure>() {
+            let restored = self.new_name.as_ref().map_or(&self.topics[..], std::slice::from_ref);
+            let names = Vec::from_iter(restored.iter().map(|topic| topic.as_str())).join(" ");
             *hint = hint.replace("--cancel NAME`", &format!("--cancel {names}`"));
             if let [topic] = &self.topics[..] {
                 *hint = fill_name(hint, topic.as_str());
             }
         }
-        failure.into()
+        error
     }
 }
 
