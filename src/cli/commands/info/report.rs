@@ -18,7 +18,7 @@ use crate::text::scrub_status::ScrubStatus;
 use crate::text::time::display_time;
 
 /// The fields that are printed, in this order.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct Info {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) dir: Option<String>,
@@ -79,7 +79,7 @@ pub(super) struct Info {
 }
 
 /// Fields that only a server has.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct Serving {
     pub(super) durability: &'static str,
     pub(super) max_record_bytes: u64,
@@ -127,9 +127,6 @@ impl Info {
 
         Ok(Info {
             dir: Some(dir.display().to_string()),
-            server: None,
-            log: None,
-            other_logs: 0,
             lowest_offset: lowest.0,
             first_local_offset: (first_readable > lowest).then_some(first_readable.0),
             next_offset: stable.0,
@@ -147,16 +144,13 @@ impl Info {
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
             saved_bytes: packs.saved_bytes(),
-            size_limit: None,
-            backlog: None,
             applied_settings: settings.map(|own| AppliedSettings::of(own, None)),
             checksummed: ends.checksums.map(Checksums::as_str),
             state: if n_other_faults > 0 { "damaged" } else { state(&recovery, log.has_writer()) },
             damaged: recovery.damage.len() as u64 + recovery.damage_untold + n_other_faults,
             writer: log.has_writer(),
-            serving: None,
-            rollback: None,
             backup: logs.as_of().map(CopyTime::from),
+            ..Info::default()
         })
     }
 

@@ -6,12 +6,12 @@ use super::report::{Info, Serving};
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::topic_notes::describe_restore;
+use crate::cli::system::blocking_client::BlockingClient;
 use crate::client::LogStatus;
 use crate::error::StableCode;
 use crate::log::{Checksums, LogName};
 use crate::text::applied_settings::AppliedSettings;
 use crate::text::time::display_time;
-use crate::wire::v1::GetHealthResponse;
 
 const UNCONFIRMED_HINT: &str = "`proglog cluster status` says why; --allow-unconfirmed shows this node's own offsets, which may be stale";
 
@@ -50,10 +50,9 @@ pub(super) fn info(address: &str, log: &LogName, args: &ServerArgs) -> Result<In
         saved_bytes: summary.saved_bytes,
         size_limit: summary.size_limit.map(Into::into),
         backlog: summary.backlog,
-        rollback: server.block_on(server.client.rollback_status()).ok(),
         ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, false)
     };
-    Ok(info.with_health(log, server.block_on(server.client.health_report()).unwrap_or_default()))
+    Ok(info.with_health(log, &server))
 }
 
 /// Adds the server's own problems to a timeout. A server whose disk hangs can still name those.
@@ -81,16 +80,16 @@ pub(super) fn unconfirmed(
     let server = args.client(address)?;
     let status = server.call(server.client.log(log).unconfirmed_info())?;
     let responder = server.block_on(server.client.server());
-    let info = Info {
-        rollback: server.block_on(server.client.rollback_status()).ok(),
-        ..Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true)
-    };
-    Ok(info.with_health(log, server.block_on(server.client.health_report()).unwrap_or_default()))
+    let info = Info::of_server(responder.unwrap_or_else(|| address.to_owned()), &status, true);
+    Ok(info.with_health(log, &server))
 }
 
 impl Info {
-    /// Adds the scrub and its findings.
-    fn with_health(mut self, log: &LogName, health: GetHealthResponse) -> Info {
+    /// Asks the server whether it can be rolled back, and for its scrub and the findings.
+    fn with_health(mut self, log: &LogName, server: &BlockingClient) -> Info {
+        self.rollback = server.block_on(server.client.rollback_status()).ok();
+        let health = server.block_on(server.client.health_report()).unwrap_or_default();
+
         let n_damaged = health.damage.iter().filter(|file| file.log == log.as_str()).count() as u64;
         if n_damaged > self.damaged {
             self.damaged = n_damaged;
@@ -107,12 +106,8 @@ impl Info {
 
     fn of_server(address: String, log: &LogStatus, unconfirmed: bool) -> Info {
         Info {
-            dir: None,
-            log: None,
-            other_logs: 0,
             server: Some(address),
             lowest_offset: log.lowest.0,
-            first_local_offset: None,
             next_offset: log.next.0,
             append_offset: log.append_offset.0,
             stop: log.stop(),
@@ -121,28 +116,18 @@ impl Info {
             last_time: log.ends.last_timestamp_us.map(display_time),
             segments: log.n_segments,
             bytes: log.size_bytes,
-            removed: 0,
-            is_compacted: false,
-            saved_bytes: 0,
-            size_limit: None,
-            backlog: None,
-            applied_settings: None,
             checksummed: log.ends.checksums.map(Checksums::as_str),
             state: if log.n_damaged > 0 { "damaged" } else { "open" },
             damaged: log.n_damaged,
             writer: true,
-            rollback: None,
-            backup: None,
             serving: Some(Serving {
                 durability: log.durability.as_str(),
                 max_record_bytes: log.max_record_bytes,
                 refusal: log.refusal.as_ref().map(|(code, _)| code.clone()),
                 unconfirmed,
-                scrub: None,
-                damage: Vec::new(),
-                problems: Vec::new(),
-                restores: Vec::new(),
+                ..Serving::default()
             }),
+            ..Info::default()
         }
     }
 }
