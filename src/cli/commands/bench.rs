@@ -8,7 +8,6 @@ mod report;
 mod scratch_dir;
 #[cfg(feature = "program")]
 mod server;
-mod size_args;
 mod workload;
 
 use std::io::Write;

@@ -6,8 +6,7 @@ use clap::Args;
 
 use super::floor;
 use super::report::Comparison;
-use super::size_args::SizeArgs;
-use super::workload::{Measurement, StopFlag, Workload, measure, on_threads};
+use super::workload::{Measurement, SizeArgs, StopFlag, Workload, measure, on_threads};
 use crate::cli::parsing::log_args::LogArgs;
 use crate::cli::parsing::server_args::{CallArgs, HttpArgs};
 use crate::log::{Append, Log, NewRecord, SyncPolicy};

@@ -40,10 +40,9 @@ pub(crate) struct BenchReport {
 
 impl BenchReport {
     pub(crate) fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        if context.is_json() { print_json(out, self) } else { self.print_text(out) }
-    }
-
-    fn print_text(&self, out: &mut impl Write) -> io::Result<()> {
+        if context.is_json() {
+            return print_json(out, self);
+        }
         writeln!(out, "{}", self.title())?;
         for comparison in &self.results {
             print_head(comparison.name, out)?;

@@ -131,7 +131,7 @@ async fn next(
     stop: StopFlag<'_>,
 ) -> anyhow::Result<Option<Measurement>> {
     loop {
-        let pause = tokio::time::sleep(std::time::Duration::from_millis(100));
+        let pause = tokio::time::sleep(Duration::from_millis(100));
         tokio::select! {
             joined = running.join_next() => {
                 let panicked = |error: JoinError| Failure::new(StableCode::Internal, error.to_string());
@@ -142,12 +142,10 @@ async fn next(
     }
 }
 
-// Finds out which of several servers respond. The clients are spread over these.
-
 /// How long the other servers may take once the first has responded.
 const MAX_DELAY: Duration = Duration::from_secs(1);
 
-/// Returns the addresses of those servers that respond. The others are named in notes.
+/// The addresses of the servers that respond, over which the clients are spread. The others are named in notes.
 async fn reachable(service: Service<'_>, context: &Context) -> Result<Vec<String>, Failure> {
     let all: Vec<&str> = service.addresses().split(',').map(str::trim).collect();
     if let [only] = all[..] {
@@ -189,10 +187,7 @@ async fn reach_all(service: Service<'_>, all: &[&str]) -> Vec<Result<(), String>
     }
 }
 
-// Prints the results for a server: with one client, with many, and for comparison the time that this machine's disk
-// takes to sync.
-
-/// Everything about one run.
+/// The results with one client, with many, and for comparison the time that this machine's disk takes to sync.
 #[derive(Serialize)]
 struct ServerReport<'a> {
     bench: &'a str,
@@ -215,10 +210,9 @@ struct ServerReport<'a> {
 
 impl ServerReport<'_> {
     fn print(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
-        if context.is_json() { print_json(out, self) } else { self.print_text(out) }
-    }
-
-    fn print_text(&self, out: &mut impl Write) -> io::Result<()> {
+        if context.is_json() {
+            return print_json(out, self);
+        }
         let ServerReport { bench, protocol, server, .. } = self;
         let records = counted(self.records, "record");
         let size = self.record_bytes.map(|bytes| format!(" of {}", binary_bytes(bytes)));

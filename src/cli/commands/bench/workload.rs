@@ -1,11 +1,57 @@
-//! The records that a benchmark writes, and the timing of a run.
+//! The records that a benchmark writes, the flags for their amount, and the timing of a run.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use clap::Args;
+
 use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::counted;
 use crate::error::StableCode;
+use crate::text::values::{parse_bytes, parse_positive};
+
+/// The amount of work.
+#[derive(Args, Clone, Debug)]
+pub(crate) struct SizeArgs {
+    /// Records to append or read [default: 10000 to append, 100000 to read]
+    #[arg(long, env = "PROGLOG_RECORDS", value_name = "N", conflicts_with = "bytes")]
+    #[arg(value_parser = parse_positive)]
+    records: Option<u64>,
+
+    /// The total size of the records, instead of their number
+    #[arg(long, env = "PROGLOG_BYTES", value_name = "SIZE", value_parser = parse_bytes)]
+    bytes: Option<u64>,
+
+    /// Size of a record's value
+    #[arg(long, env = "PROGLOG_SIZE", value_name = "SIZE", default_value = "1KiB")]
+    #[arg(value_parser = parse_bytes)]
+    pub(super) size: u64,
+
+    /// Threads that work at once
+    #[arg(long, env = "PROGLOG_THREADS", value_name = "N", default_value = "1")]
+    #[arg(value_parser = parse_positive)]
+    threads: u64,
+}
+
+impl SizeArgs {
+    pub(super) fn n_records(&self, default_records: u64) -> u64 {
+        let by_bytes = self.bytes.map(|bytes| bytes.div_ceil(self.size.max(1)));
+        by_bytes.or(self.records).unwrap_or(default_records)
+    }
+
+    pub(super) fn workload(&self, default_records: u64, batch: u64) -> Result<Workload, Failure> {
+        let n_records = self.n_records(default_records);
+        if self.threads > n_records {
+            return Err(Failure::usage(format!(
+                "{} can't share {}: use more --records",
+                counted(self.threads, "thread"),
+                counted(n_records, "record")
+            )));
+        }
+        Ok(Workload { n_records, record_bytes: self.size, batch, threads: self.threads })
+    }
+}
 
 /// The number and size of the records, and how they are shared out.
 #[derive(Clone, Copy, Debug)]
@@ -108,32 +154,24 @@ pub(crate) fn on_threads(
     work: impl Fn(u64) -> anyhow::Result<Measurement> + Sync,
 ) -> anyhow::Result<Measurement> {
     let started = Instant::now();
-    let results: Vec<anyhow::Result<Measurement>> = std::thread::scope(|scope| {
+    let results = std::thread::scope(|scope| {
         let work = &work;
-        let threads: Vec<_> =
-            (0..n_threads).map(|thread| scope.spawn(move || work(thread))).collect();
-        threads
-            .into_iter()
-            .map(|thread| thread.join().unwrap_or_else(|_| Err(panicked())))
-            .collect()
+        let threads = Vec::from_iter((0..n_threads).map(|it| scope.spawn(move || work(it))));
+        Vec::from_iter(threads.into_iter().map(|thread| thread.join()))
     });
+    let panicked = |_| Failure::new(StableCode::Internal, "a thread of the benchmark panicked");
     let mut all = Measurement::default();
     for measured in results {
-        all.merge(&measured?);
+        all.merge(&measured.map_err(panicked)??);
     }
     all.elapsed = started.elapsed();
     Ok(all)
 }
 
-fn panicked() -> anyhow::Error {
-    Failure::new(StableCode::Internal, "a thread of the benchmark panicked").into()
-}
-
-// A histogram of durations in bounded memory, however many there are. A quantile is at most 1 % too high.
-
+/// With these digits, a quantile is at most 1 % too high.
 const SIGNIFICANT_DIGITS: u8 = 2;
 
-/// Counts nanoseconds, and grows with the longest duration.
+/// Counts nanoseconds. It grows with the longest duration, and not with their number.
 #[derive(Clone, Debug)]
 pub(crate) struct Histogram(hdrhistogram::Histogram<u64>);
 
