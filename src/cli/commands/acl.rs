@@ -20,7 +20,7 @@ use crate::cli::parsing::admin_args::AdminArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::print_json;
+use crate::cli::reporting::output::print_result;
 use crate::error::StableCode;
 use crate::security::{
     AccessList, AccessListConfig, AclLimits, Action, Decision, check_subject, object_of,
@@ -147,15 +147,12 @@ fn check(mut args: CheckArgs, context: &Context, out: &mut impl Write) -> anyhow
         // Whoever may consume may also see all that `describe` shows.
         decision = Some(decide(Action::Consume)).filter(|it| it.allowed).unwrap_or(decision);
     }
-    if context.is_json() {
-        let rule = decision.rule.as_ref().map(|rule| {
-            json!({"file": rule.file.display().to_string(), "line": rule.line, "text": rule.text})
-        });
-        print_json(out, &json!({"allowed": decision.allowed, "rule": rule}))?;
-    } else {
-        writeln!(out, "{}", args.sentence(&decision))?;
-        out.flush()?;
-    }
+
+    let rule = decision.rule.as_ref().map(|rule| {
+        json!({"file": rule.file.display().to_string(), "line": rule.line, "text": rule.text})
+    });
+    let document = json!({"allowed": decision.allowed, "rule": rule});
+    print_result(out, context.output, &args.sentence(&decision), &document)?;
     Ok(if decision.allowed { Exit::Done } else { Exit::Failed })
 }
 

@@ -56,15 +56,9 @@ pub(crate) struct BucketArgs {
 enum BucketCommand {
     /// Show how current the backup is; the exit code is 1 if it has a problem
     #[command(after_long_help = STATUS_DETAILS)]
-    Status {
-        #[command(flatten)]
-        server: ServerArgs,
-    },
+    Status(ServerArgs),
     /// Upload all logs as packs, save that state, delete what is no longer needed, and evict, now
-    Flush {
-        #[command(flatten)]
-        server: ServerArgs,
-    },
+    Flush(ServerArgs),
     /// Make a fenced server the writer of its bucket again
     #[command(after_long_help = TAKE_OVER_DETAILS)]
     TakeOver {
@@ -76,10 +70,7 @@ enum BucketCommand {
         server: ServerArgs,
     },
     /// Confirm that the server's --bucket was changed or left out on purpose
-    Confirm {
-        #[command(flatten)]
-        server: ServerArgs,
-    },
+    Confirm(ServerArgs),
     /// Read every object of a backup, and list its logs and the saved times
     #[command(after_long_help = VERIFY_DETAILS)]
     Verify {
@@ -96,15 +87,14 @@ enum BucketCommand {
     },
 }
 
-/// Does what the subcommand says.
 pub(crate) fn run(
     args: BucketArgs,
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
     let (server, action) = match args.command {
-        BucketCommand::Status { server } => (server, BucketAction::Status),
-        BucketCommand::Flush { server } => (server, BucketAction::Flush),
+        BucketCommand::Status(server) => (server, BucketAction::Status),
+        BucketCommand::Flush(server) => (server, BucketAction::Flush),
         BucketCommand::TakeOver { yes: true, server } => {
             // A takeover has to work even if the backup that it replaces can't be read.
             for line in preview(&server).unwrap_or_default() {
@@ -118,7 +108,7 @@ pub(crate) fn run(
                         or use `proglog restore` instead";
             return Err(with_preview(Failure::usage(message).hint(hint), preview(&server)).into());
         }
-        BucketCommand::Confirm { server } => {
+        BucketCommand::Confirm(server) => {
             let server = server.client(DEFAULT_SERVER)?;
             let status = server.call(server.client.ask_bucket(BucketAction::Confirm))?;
             return Ok(confirmed(&status, context, out)?);
@@ -151,8 +141,6 @@ pub(super) fn with_preview(failure: Failure, preview: Result<Vec<String>, Failur
     lines.extend(failure.hint.clone());
     failure.hint(lines.join("\n  "))
 }
-
-// The output of `bucket`.
 
 fn status(status: &BucketStatus, context: &Context, out: &mut impl Write) -> io::Result<Exit> {
     let exit = if status.problems.is_empty() { Exit::Done } else { Exit::Failed };
@@ -196,11 +184,9 @@ fn confirmed(status: &BucketStatus, context: &Context, out: &mut impl Write) -> 
     };
     // The operator's next step may be to delete the former backup.
     let problems = &status.problems;
-    text.extend(
-        problems
-            .iter()
-            .map(|problem| format!("\nproblem: {}", printable(&context.complete(problem)))),
-    );
+    for problem in problems {
+        text += &format!("\nproblem: {}", printable(&context.complete(problem)));
+    }
     print_result(out, context.output, &text, &json!({"url": url, "problems": problems}))?;
     Ok(if problems.is_empty() { Exit::Done } else { Exit::Failed })
 }

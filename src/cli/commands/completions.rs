@@ -22,7 +22,6 @@ pub(crate) struct CompletionsArgs {
     shell: Shell,
 }
 
-/// Prints the script.
 pub(crate) fn run(
     args: &CompletionsArgs,
     mut command: Command,

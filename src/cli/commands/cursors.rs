@@ -45,10 +45,7 @@ pub(crate) struct CursorsArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum CursorsCommand {
     /// Show all cursors of the log with their lag
-    List {
-        #[command(flatten)]
-        server: ServerArgs,
-    },
+    List(ServerArgs),
     /// Create, move or change a cursor; what isn't named stays as it is
     Set(SetArgs),
     /// Delete a cursor
@@ -130,7 +127,7 @@ fn expected(text: &str) -> Result<Expected, String> {
 
 impl CursorsArgs {
     pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
-        let (CursorsCommand::List { server }
+        let (CursorsCommand::List(server)
         | CursorsCommand::Set(SetArgs { server, .. })
         | CursorsCommand::Delete { server, .. }) = &mut self.command;
         server
@@ -146,7 +143,7 @@ pub(crate) fn run(
     let target = args.server_mut().target(&context.root)?;
     let log = &target.log_for_cursors(&context.log)?;
     match args.command {
-        CursorsCommand::List { .. } => {
+        CursorsCommand::List(_) => {
             print(target.cursors(log, None)?, context, out)?;
             // Monitors poll the JSON, and may parse standard error, too.
             if !context.is_json() {

@@ -146,8 +146,6 @@ fn advise(failure: Failure, group: &str) -> Failure {
     Failure { hint, ..failure }
 }
 
-// The subcommands, flags and help of `groups`.
-
 const DETAILS: &str = "\
 A consumer group of Kafka's clients shares out the partitions of its topics, and commits an offset in
 each. Its lag is the number of records that it has yet to read. Stop a group's consumers before you

@@ -42,7 +42,7 @@ pub(crate) fn run(
 
     let target = args.server_mut().target(&context.root)?;
     match &args.command {
-        LogsCommand::List { .. } => {
+        LogsCommand::List(_) => {
             let logs = target.summaries()?;
             // A default log that has only its bounds left is listed with its problem.
             if let ([only], Some(root)) = (&logs[..], target.root())
@@ -157,8 +157,6 @@ fn delete(
     Ok(())
 }
 
-// The subcommands, flags and help of `logs`.
-
 const DETAILS: &str = "\
 A directory, and a server, has a default log and any number of named ones. Other commands choose one
 with --log. A name has 1 to 249 of A-Z a-z 0-9 . _ -. While a server has the directory, use --server.
@@ -187,10 +185,7 @@ pub(crate) struct LogsArgs {
 #[derive(Subcommand, Clone, Debug)]
 enum LogsCommand {
     /// Show all logs with their offsets, sizes and settings
-    List {
-        #[command(flatten)]
-        server: ServerArgs,
-    },
+    List(ServerArgs),
     /// Create an empty log; a partition gets its topic's settings by default
     Create {
         /// The name of the log
@@ -244,7 +239,7 @@ enum LogsCommand {
 
 impl LogsArgs {
     pub(crate) const fn server_mut(&mut self) -> &mut ServerArgs {
-        let (LogsCommand::List { server }
+        let (LogsCommand::List(server)
         | LogsCommand::Create { server, .. }
         | LogsCommand::Set { server, .. }
         | LogsCommand::Delete { server, .. }) = &mut self.command;
@@ -260,8 +255,6 @@ impl LogsArgs {
         }
     }
 }
-
-// The output of `logs`.
 
 /// Prints a table, or one object for each log.
 fn print(logs: &[LogSummary], context: &Context, out: &mut impl Write) -> io::Result<()> {

@@ -24,7 +24,6 @@ pub(crate) struct ManArgs {
     subcommand: Option<String>,
 }
 
-/// Prints the page.
 pub(crate) fn run(args: &ManArgs, command: Command, out: &mut impl Write) -> anyhow::Result<Exit> {
     let command = built(command);
     let page = match &args.subcommand {

@@ -166,8 +166,6 @@ fn advise(failure: Failure, topic: &LogName) -> Failure {
     }
 }
 
-// The output of `topics`.
-
 /// Prints a table, or one object for each topic.
 fn print_list(topics: &[TopicSummary], context: &Context, out: &mut impl Write) -> io::Result<()> {
     if context.is_json() {

@@ -81,7 +81,6 @@ impl TransactionsArgs {
     }
 }
 
-/// Does what the subcommand says.
 pub(crate) fn run(
     mut args: TransactionsArgs,
     context: &Context,
@@ -124,8 +123,6 @@ fn through_server(failure: Failure, verb: &str, id: Option<&str>) -> Failure {
     let command = format!("proglog transactions {verb} --server 127.0.0.1:8400{id}");
     failure.hint(format!("{advice} at its gRPC address: `{command}`"))
 }
-
-// Prints transactional ids as a table, or as JSON.
 
 /// Stands in a table for a value that is missing.
 const NONE: &str = "-";

@@ -14,7 +14,7 @@ use crate::cli::parsing::admin_args::{Admin, AdminArgs};
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::output::{print_json, print_result};
+use crate::cli::reporting::output::print_result;
 use crate::cli::reporting::streams::{self, stderr};
 use crate::cli::system::signals::on_stop;
 use crate::cli::system::temporary_file;
@@ -211,13 +211,8 @@ fn list(place: &PlaceArgs, context: &Context, out: &mut impl Write) -> anyhow::R
     };
     names.sort_unstable();
     for name in names {
-        if context.is_json() {
-            print_json(out, &json!({"user": name}))?;
-        } else {
-            writeln!(out, "{}", printable(&name))?;
-        }
+        print_result(out, context.output, &printable(&name), &json!({"user": name}))?;
     }
-    out.flush()?;
     Ok(Exit::Done)
 }
 

@@ -157,14 +157,8 @@ pub(crate) fn with_progress<T>(
 /// The size of all stores, for the progress bar. Errors are ignored, because nothing else depends on it.
 fn store_bytes(dir: &Path) -> Option<u64> {
     let is_store = |path: &Path| path.extension().is_some_and(|extension| extension == "store");
-    let entries = dir.read_dir().ok()?.flatten();
-    Some(
-        entries
-            .filter(|entry| is_store(&entry.path()))
-            .filter_map(|entry| entry.metadata().ok())
-            .map(|metadata| metadata.len())
-            .sum(),
-    )
+    let stores = dir.read_dir().ok()?.flatten().filter(|entry| is_store(&entry.path()));
+    Some(stores.filter_map(|entry| Some(entry.metadata().ok()?.len())).sum())
 }
 
 /// The verdict that an exit code stands for, as text shows it.

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::output::{counted, is_zero, named, print_json};
+use crate::cli::reporting::output::{counted, is_zero, named, print_result};
 use crate::cli::reporting::place::{Place, Placed};
 use crate::cli::reporting::suggestions::Scope;
 use crate::cli::system::readable_records::ReadableRecords;
@@ -164,15 +164,11 @@ impl Summary {
     /// Prints the last line of the text, or the JSON document.
     pub(super) fn print_verdict(&self, context: &Context, out: &mut impl Write) -> io::Result<()> {
         let place = &Place::directory(&context.root);
-        if context.is_json() {
-            return print_json(out, &Placed { document: self.document(), place });
+        let mut sentence = self.sentence();
+        if self.logs.iter().any(|repair| !repair.done.is_empty()) {
+            sentence += &format!(" ({place})");
         }
-        if self.logs.iter().all(|repair| repair.done.is_empty()) {
-            writeln!(out, "{}", self.sentence())?;
-        } else {
-            writeln!(out, "{} ({place})", self.sentence())?;
-        }
-        out.flush()
+        print_result(out, context.output, &sentence, &Placed { document: self.document(), place })
     }
 
     fn sentence(&self) -> String {
@@ -331,18 +327,15 @@ impl<'a> StepDocument<'a> {
             }
         };
 
-        let segment = segment.0;
-        let loses_data = step.loses_data();
-        let message = step.describe();
         StepDocument {
             log,
             step: name,
-            segment,
+            segment: segment.0,
             first_offset,
             last_offset,
             bytes,
-            loses_data,
-            message,
+            loses_data: step.loses_data(),
+            message: step.describe(),
         }
     }
 }
