@@ -1,6 +1,5 @@
 //! `proglog cluster`: shows the status of a Raft cluster, and changes its membership.
 
-mod forget;
 pub(super) mod hints;
 pub(super) mod init;
 mod recover;
@@ -12,14 +11,18 @@ use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use self::hints::not_done;
 use self::init::InitArgs;
 use self::recover::RecoverArgs;
 use crate::cli::parsing::server_args::ServerArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
-use crate::cli::reporting::output::{grouped, print_json, print_result};
+use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::output::{counted, grouped, print_json, print_result};
+use crate::cli::reporting::suggestions::fill_name;
 use crate::cli::reporting::topic_notes::describe_restore;
-use crate::cluster::parse_name;
+use crate::cluster::{StoppedServer, parse_name};
+use crate::error::StableCode;
 use crate::service::{ClusterChange, ClusterInfo, ServerInfo, ServerRole};
 use crate::text::rollback_status::RollbackStatus;
 use crate::text::scrub_status::ScrubStatus;
@@ -105,7 +108,6 @@ struct ChangeArgs {
     server: ServerArgs,
 }
 
-/// Runs a subcommand of `cluster`.
 pub(crate) fn run(
     args: ClusterArgs,
     context: &Context,
@@ -115,7 +117,7 @@ pub(crate) fn run(
         ClusterCommand::Status { check, server } => return status(&server, check, context, out),
         ClusterCommand::Init(args) => return init::run(&args, context, out),
         ClusterCommand::Recover(args) => return recover::run(&args, context, out),
-        ClusterCommand::Forget => return forget::run(context, out),
+        ClusterCommand::Forget => return forget(context, out),
         ClusterCommand::Add(ChangeArgs { name, server }) => {
             (server, ClusterChange::Add(name.clone()), format!("{name} has a vote now"))
         }
@@ -145,6 +147,31 @@ pub(crate) fn run(
     server.call(server.client.change_cluster(change))?;
     print_result(out, context.output, &done, &json!({ "done": done }))?;
     Ok(Exit::Done)
+}
+
+/// Releases a node from a cluster that never finished bootstrapping.
+fn forget(context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+    let found = StoppedServer::inspect(&context.dir).map_err(|error| not_done(&error))?;
+    let cluster = format!("{:016x}", found.membership.cluster);
+    if !StoppedServer::forget(&context.dir)? {
+        return Err(has_begun(&found, &cluster).into());
+    }
+    let dir = context.dir.display();
+    let sentence = format!("{dir} belongs to no cluster any more; it was promised to {cluster}");
+    print_result(out, context.output, &sentence, &json!({ "forgotten": cluster }))?;
+    Ok(Exit::Done)
+}
+
+fn has_begun(found: &StoppedServer, cluster: &str) -> Failure {
+    let n_records = found.offsets.end.0 - found.offsets.start.0;
+    let message = format!(
+        "cluster {cluster} has begun, and this node has {} of it: nothing was changed",
+        counted(n_records, "record")
+    );
+    let hint = "`proglog cluster remove NAME` takes a node out of a cluster that has others; keep the directory until \
+                that has succeeded";
+    let name = found.membership.server.as_ref().map_or("NAME", |peer| &peer.name);
+    Failure::new(StableCode::HasBegun, message).hint(fill_name(hint, name))
 }
 
 /// The quorum that remains once the node called `name` is removed.
@@ -193,7 +220,7 @@ fn to_json(cluster: &ClusterInfo, reports: &Reports, rollback: Option<&RollbackS
             "clock_ms": server.clock_ms,
             "silence_ms": server.silence.map(|silence| silence.as_millis() as u64),
             "problem": server.problem,
-            "scrub": reports.scrub(server),
+            "scrub": reports.of(server).map(ScrubStatus::from),
         })
     };
 
@@ -320,10 +347,6 @@ impl Reports {
         self.0.nodes.iter().find(|report| report.node_id == server.id)
     }
 
-    fn scrub(&self, server: &ServerInfo) -> Option<ScrubStatus> {
-        self.of(server).map(Into::into)
-    }
-
     /// How long ago the node's last full pass ended, for the table.
     fn scrubbed(&self, server: &ServerInfo) -> Option<String> {
         let report = self.of(server)?;
@@ -392,8 +415,7 @@ impl Reports {
     fn note_of_repairs(&self, server: &ServerInfo) -> Option<String> {
         let segments = match self.of(server)?.n_repaired_segments {
             0 => return None,
-            1 => "1 damaged segment".to_owned(),
-            count => format!("{count} damaged segments"),
+            count => counted(count, "damaged segment"),
         };
         Some(format!(
             "{} has repaired {segments} since its start: check its disk, which may be failing",

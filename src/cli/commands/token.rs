@@ -2,7 +2,6 @@
 
 mod inspect;
 mod issue;
-mod key_error;
 
 use std::io::Write;
 
@@ -12,6 +11,9 @@ use self::inspect::InspectArgs;
 use self::issue::IssueArgs;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
+use crate::error::StableCode;
+use crate::security::KeyError;
 
 const DETAILS: &str = "\
 Examples:
@@ -44,5 +46,12 @@ pub(crate) fn run(
     match args.command {
         TokenCommand::Issue(args) => issue::run(args, context, out),
         TokenCommand::Inspect(args) => inspect::run(&args, context, out),
+    }
+}
+
+/// A key that can't be used is a usage error, which has another exit code than an invalid token.
+impl From<KeyError> for Failure {
+    fn from(error: KeyError) -> Failure {
+        Failure::new(StableCode::Key, error.to_string())
     }
 }

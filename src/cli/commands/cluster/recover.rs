@@ -71,10 +71,8 @@ pub(super) fn run(
     if !context.is_json() {
         print(&found, &context.dir, out)?;
     }
-    let recovered = match args.yes {
-        true => Some(found.clone().into_new_cluster(dir, args.node_name.as_deref())),
-        false => None,
-    };
+    let recovered =
+        args.yes.then(|| found.clone().into_new_cluster(dir, args.node_name.as_deref()));
     let recovered = recovered.transpose().map_err(|error| explain(&error, dir))?;
 
     if CatalogReader::open(dir)?.load()?.uses(StoredFeature::Access) {

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-use super::key_error::bad_key;
 use crate::cli::parsing::typed_flags;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -107,8 +106,7 @@ impl InspectArgs {
             issuer: self.iss.clone(),
             ..TokenConfig::default()
         };
-        let verifier =
-            Verifier::with_providers(config, providers).map_err(|error| bad_key(&error))?;
+        let verifier = Verifier::with_providers(config, providers)?;
         Ok(Some(verifier.with_subject_claim(self.subject_claim.clone())))
     }
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
-use super::key_error::bad_key;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
+use crate::cli::reporting::failure::Failure;
 use crate::cli::reporting::output::print_result;
 use crate::security::{NewToken, SigningKey, check_not_anonymous, check_subject, issue};
 use crate::text::time::{display_time, now_us, parse_duration};
@@ -63,7 +63,7 @@ pub(super) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let key = SigningKey::read(&args.key, args.kid).map_err(|error| bad_key(&error))?;
+    let key = SigningKey::read(&args.key, args.kid).map_err(Failure::from)?;
     let issued_at_s = now_us() / 1_000_000;
     let new = NewToken {
         subject: args.sub,
@@ -72,7 +72,7 @@ pub(super) fn run(
         audience: args.aud,
         issuer: args.iss,
     };
-    let token = issue(&key, &new).map_err(|error| bad_key(&error))?;
+    let token = issue(&key, &new).map_err(Failure::from)?;
     let expires = display_time(new.expires_at_s.saturating_mul(1_000_000));
     let document = json!({"token": token, "subject": new.subject, "expires": expires});
     print_result(out, context.output, &token, &document)?;
