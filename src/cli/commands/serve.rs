@@ -36,7 +36,7 @@ use self::bound_addresses::BoundAddresses;
 use self::cluster_args::ClusterNode;
 use self::interface::Interface;
 use self::listen_args::Ports;
-use self::log_opener::{ClusterOpener, LocalOpener, LogOpener, Opened};
+use self::log_opener::{LogOpener, Opened};
 use self::service_manager::Notifier;
 use crate::cli::reporting::context::Context;
 use crate::cli::reporting::exit::Exit;
@@ -44,7 +44,7 @@ use crate::cli::reporting::failure::{Failure, failed};
 use crate::cli::reporting::logging::LIFECYCLE;
 use crate::cli::reporting::{copy_time, streams};
 use crate::cli::system::{file_limit, log_dir, unfinished_copy};
-use crate::cluster::{NodeConfig, NodeLimits, ServerParts};
+use crate::cluster::{NodeConfig, NodeLimits};
 use crate::log::{LogConfig, SyncPolicy, keep_others_out};
 use crate::platform;
 use crate::security::tls::ServerTls;
@@ -311,7 +311,7 @@ struct Opening<'a> {
 }
 
 impl Opening<'_> {
-    /// Chooses how the logs are opened. `node` has the listener for peers, and is `None` for a standalone server.
+    /// Gathers the settings of the logs. `node` has the listener for peers, and is `None` for a standalone server.
     fn opener(
         self,
         disk: DiskWatch,
@@ -321,52 +321,29 @@ impl Opening<'_> {
     ) -> LogOpener {
         let Opening { args, context, ports, metrics, progress } = self;
         let observer = Some(service::observer(metrics, progress.clone()));
-        let log_config = LogConfig { observer, ..args.log.to_config() };
+        let config = LogConfig { observer, ..args.log.to_config() };
         let dir = context.dir.clone();
         let retention = args.retention.to_retention();
         let packing = Packing { is_eager: args.dev.is_some(), ..args.packer.to_packing() };
         let limits =
             LocalLogSetConfig { packing, ..args.logs.to_config(retention, file_limit::raise()) };
 
-        match node {
-            Some((node, listener)) => {
-                let advertised = args.listen.advertised(ports);
-                let config = node.to_config(dir, log_config, &listener, advertised);
-                let progress = progress.clone();
-                let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
-                if let Some(tls) = &config.tls {
-                    metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
-                }
-                let mut limits = NodeLimits::of(&limits, args.logs.wal_bytes);
-                limits.has_stored_access = args.security.stored_access;
-                let metrics = Arc::clone(metrics);
-                let kafka = kafka_args::addresses(&ports.kafka);
-                let opener = ClusterOpener {
-                    listener,
-                    config,
-                    limits,
-                    metrics,
-                    retention,
-                    packing,
-                    parts: ServerParts {
-                        kafka,
-                        bucket,
-                        health_state,
-                        size_limit: retention.max_bytes,
-                    },
-                };
-                LogOpener::Cluster(Box::new(opener))
+        let node = node.map(|(node, listener)| {
+            let advertised = args.listen.advertised(ports);
+            let config = node.to_config(dir.clone(), config.clone(), &listener, advertised);
+            let progress = progress.clone();
+            let config = NodeConfig { progress, watermarks: disk.watermarks, ..config };
+            if let Some(tls) = &config.tls {
+                metrics.watch_peer_certificate(expiry(Arc::clone(&tls.server)));
             }
-            None => {
-                let config = log_config;
-                let metrics = Arc::clone(metrics);
-                let has_kafka = !ports.kafka.is_empty();
-                let scrub = health_state.scrub.clone();
-                let opener =
-                    LocalOpener { dir, config, metrics, disk, limits, has_kafka, scrub, bucket };
-                LogOpener::Local(Box::new(opener))
-            }
-        }
+            let mut limits = NodeLimits::of(&limits, args.logs.wal_bytes);
+            limits.has_stored_access = args.security.stored_access;
+            (listener, config, limits)
+        });
+
+        let kafka = kafka_args::addresses(&ports.kafka);
+        let metrics = Arc::clone(metrics);
+        LogOpener { dir, config, limits, disk, bucket, kafka, metrics, health_state, node }
     }
 }
 

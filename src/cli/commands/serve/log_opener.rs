@@ -13,28 +13,13 @@ use crate::cli::system::log_dir;
 use crate::cluster::{Node, NodeConfig, NodeLimits, ServerParts};
 use crate::error::StableCode;
 use crate::log::{Log, LogConfig, LogError, Purpose};
-use crate::service::health::ScrubState;
+use crate::service::health::HealthState;
 use crate::service::{
-    DiskWatch, LocalLogSetConfig, LogRegistry, Logs, Packing, Retention, ServedBucket,
-    ServiceError, disk_figures,
+    DiskWatch, KafkaAddresses, LocalLogSetConfig, LogRegistry, Logs, ServedBucket, ServiceError,
+    disk_figures,
 };
 use crate::standalone::LocalLogSet;
 use crate::telemetry::Metrics;
-
-/// Opens whichever log the flags name.
-pub(super) enum LogOpener {
-    Local(Box<LocalOpener>),
-    Cluster(Box<ClusterOpener>),
-}
-
-impl LogOpener {
-    pub(super) async fn run(self) -> anyhow::Result<Opened> {
-        match self {
-            LogOpener::Local(opener) => Ok(Opened::Local(opener.run().await?)),
-            LogOpener::Cluster(opener) => Ok(Opened::Cluster(opener.run().await?)),
-        }
-    }
-}
 
 /// The open logs or cluster node, which must be closed when the server stops.
 pub(super) enum Opened {
@@ -74,80 +59,63 @@ impl Opened {
     }
 }
 
-/// Everything needed to start a node.
-pub(super) struct ClusterOpener {
-    pub(super) listener: TcpListener,
-    pub(super) config: NodeConfig,
-    pub(super) limits: NodeLimits,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) retention: Retention,
-    pub(super) packing: Packing,
-    pub(super) parts: ServerParts,
-}
-
-impl ClusterOpener {
-    /// Returns once this node has bootstrapped or joined a cluster, which may wait for its peers.
-    async fn run(self) -> anyhow::Result<Node> {
-        let dir = self.config.dir.clone();
-        let marks = self.config.watermarks;
-        self.metrics.watch_disk(move || disk_figures(&dir, marks));
-        let metrics = Some(Arc::clone(&self.metrics));
-        let dir = self.config.dir.clone();
-        let started = Node::start_on(self.listener, self.config, self.limits, self.parts, metrics);
-        let node = started.await.map_err(|error| failed_start(&error, &dir))?;
-        end_copy(&dir)?;
-        let packed = node.pack(self.packing);
-        packed.map_err(|error| failed("start the thread for packing", &error))?;
-        // Retention comes second, since it has to know which logs are compressed.
-        let retained = node.retain(self.retention);
-        retained.map_err(|error| failed("start the thread for retention", &error))?;
-        Ok(node)
-    }
-}
-
-/// Removes the mark from a copy that this server has opened.
-fn end_copy(dir: &Path) -> Result<(), LogError> {
-    if let Some(sentence) = copy_time::remove(dir)? {
-        tracing::info!(target: LIFECYCLE, "{sentence}");
-    }
-    Ok(())
-}
-
-/// The usual hint for a damaged node is to start it, which has just failed.
-fn failed_start(error: &LogError, dir: &Path) -> Failure {
-    let failure = Failure::from(error);
-    let hint = match error {
-        LogError::NodeDamaged { .. } => Some(node_advice::for_failed_start(dir)),
-        LogError::DanglingLink { .. } => node_advice::for_missing_volume(dir),
-        _ => None,
-    };
-    Failure { hint: hint.or(failure.hint), ..failure }
-}
-
-/// Everything that is needed to open a standalone log and start its background threads.
-pub(super) struct LocalOpener {
+/// Everything that is needed to open the logs and start their background threads.
+pub(super) struct LogOpener {
     pub(super) dir: PathBuf,
     pub(super) config: LogConfig,
-    pub(super) metrics: Arc<Metrics>,
-    pub(super) disk: DiskWatch,
     pub(super) limits: LocalLogSetConfig,
-    pub(super) has_kafka: bool,
-    pub(super) scrub: Option<Arc<ScrubState>>,
+    pub(super) disk: DiskWatch,
     pub(super) bucket: Option<Arc<ServedBucket>>,
+    pub(super) kafka: KafkaAddresses,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) health_state: Arc<HealthState>,
+    /// The listener for peers, and the node's settings. `None` for a standalone server.
+    pub(super) node: Option<(TcpListener, NodeConfig, NodeLimits)>,
 }
 
-impl LocalOpener {
-    /// Opens the log on a thread of its own, because recovery may take a while and blocks when it reads.
-    async fn run(self) -> anyhow::Result<LocalLogSet> {
-        if let Some(served) = self.bucket.as_ref().filter(|_| !log_dir::is_log(&self.dir)) {
+impl LogOpener {
+    pub(super) async fn run(mut self) -> anyhow::Result<Opened> {
+        if let Some((listener, config, limits)) = self.node.take() {
+            return self.start_node(listener, config, limits).await.map(Opened::Cluster);
+        }
+        if let Some(served) = &self.bucket
+            && !log_dir::is_log(&self.dir)
+        {
             served.bucket.check_unused().await?;
         }
-        task::spawn_blocking(|| self.open()).await.map_err(|error| {
+
+        // Recovery may take a while and blocks when it reads, so it gets a thread of its own.
+        let opened = task::spawn_blocking(|| self.open()).await.map_err(|error| {
             Failure::new(StableCode::Internal, format!("opening the log failed: {error}"))
-        })?
+        })?;
+        opened.map(Opened::Local)
     }
 
-    /// Opens the log, even if it is damaged: the intact records are served.
+    /// Returns once this node has bootstrapped or joined a cluster, which may wait for its peers.
+    async fn start_node(
+        self,
+        listener: TcpListener,
+        config: NodeConfig,
+        limits: NodeLimits,
+    ) -> anyhow::Result<Node> {
+        let dir = self.dir.clone();
+        let marks = config.watermarks;
+        self.metrics.watch_disk(move || disk_figures(&dir, marks));
+
+        let LocalLogSetConfig { retention, packing, .. } = self.limits;
+        let LogOpener { dir, bucket, kafka, metrics, health_state, .. } = self;
+        let parts = ServerParts { kafka, bucket, health_state, size_limit: retention.max_bytes };
+        let started = Node::start_on(listener, config, limits, parts, Some(metrics));
+        let node = started.await.map_err(|error| failed_start(&error, &dir))?;
+        end_copy(&dir)?;
+
+        node.pack(packing).map_err(|error| failed("start the thread for packing", &error))?;
+        // Retention comes second, since it has to know which logs are compressed.
+        node.retain(retention).map_err(|error| failed("start the thread for retention", &error))?;
+        Ok(node)
+    }
+
+    /// Opens a standalone log, even if it is damaged: the intact records are served.
     fn open(self) -> anyhow::Result<LocalLogSet> {
         let log = Log::open_for(Purpose::Serve, &self.dir, self.config)?;
         if let Some(refusal) = log.refusal() {
@@ -172,17 +140,36 @@ impl LocalOpener {
         if let Some(bucket) = self.bucket {
             logs.set_bucket(bucket);
         }
-        if let Some(scrub) = self.scrub {
+        if let Some(scrub) = self.health_state.scrub.clone() {
             logs.set_scrub(scrub);
         }
         logs.watch_disk(self.disk)
             .map_err(|error| failed("start the thread for the disk", &error))?;
 
-        if self.has_kafka
+        if self.kafka.internal.is_some()
             && let Err(error) = logs.create_catalog()
         {
             tracing::warn!(%error, "Kafka's clients get the cluster id `proglog` while there is no catalog to read");
         }
         Ok(logs)
     }
+}
+
+/// Removes the mark from a copy that this server has opened.
+fn end_copy(dir: &Path) -> Result<(), LogError> {
+    if let Some(sentence) = copy_time::remove(dir)? {
+        tracing::info!(target: LIFECYCLE, "{sentence}");
+    }
+    Ok(())
+}
+
+/// The usual hint for a damaged node is to start it, which has just failed.
+fn failed_start(error: &LogError, dir: &Path) -> Failure {
+    let failure = Failure::from(error);
+    let hint = match error {
+        LogError::NodeDamaged { .. } => Some(node_advice::for_failed_start(dir)),
+        LogError::DanglingLink { .. } => node_advice::for_missing_volume(dir),
+        _ => None,
+    };
+    Failure { hint: hint.or(failure.hint), ..failure }
 }
