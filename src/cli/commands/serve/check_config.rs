@@ -78,13 +78,12 @@ struct Row {
 impl SettingsDocument {
     fn of(settings: &Settings) -> SettingsDocument {
         let config = settings.file.as_ref().map(|path| path.display().to_string());
-        SettingsDocument { config, settings: settings.all.iter().map(Row::of).collect() }
-    }
-}
-
-impl Row {
-    fn of(setting: &ConfigurableFlag) -> Row {
-        Row { key: setting.dotted(), value: setting.value.clone(), source: setting.source.clone() }
+        let row = |setting: &ConfigurableFlag| Row {
+            key: setting.dotted(),
+            value: setting.value.clone(),
+            source: setting.source.clone(),
+        };
+        SettingsDocument { config, settings: settings.all.iter().map(row).collect() }
     }
 }
 

@@ -116,7 +116,7 @@ impl ClusterArgs {
         max_record_bytes: u64,
     ) -> Result<Option<ClusterNode<'_>>, Failure> {
         let has_peers = !self.initial_nodes.is_empty() || !self.join.is_empty();
-        let known = KnownNode::of(dir, self.node_name.as_ref())?;
+        let known = stored_membership(dir, self.node_name.as_ref())?;
         if !has_peers && known.is_none() {
             let is_of_a_cluster = self.vote
                 || self.node_name.is_some()
@@ -127,7 +127,7 @@ impl ClusterArgs {
         }
 
         self.check(max_record_bytes)?;
-        let is_member = known.as_ref().is_some_and(|known| known.peer.is_some());
+        let is_member = known.as_ref().is_some_and(|known| known.server.is_some());
         if let [only] = &self.initial_nodes[..]
             && !is_member
             && self.is_initial_voter()
@@ -141,7 +141,7 @@ impl ClusterArgs {
 
         let (name, seeds, listed) = match known.filter(|_| !has_peers) {
             Some(known) => {
-                let Peer { name, address } = known.alone(dir)?;
+                let Peer { name, address } = known.server.ok_or_else(|| no_member(dir))?;
                 let has_address = self.peer_addr.is_some() || self.advertise_peer.is_some();
                 let listed = Some(address).filter(|address| !has_address && !address.is_empty());
                 (name, Seeds::Join(Vec::new()), listed)
@@ -310,51 +310,36 @@ fn parse_election_timeout(text: &str) -> Result<Duration, String> {
     Ok(parsed)
 }
 
-// The node identity stored in the directory, so that `serve` needs no flags for it.
-
-/// The node that the directory belongs to, if any.
-pub(super) struct KnownNode {
-    /// The node's name and peer address. `None` if it isn't in the stored membership.
-    pub(super) peer: Option<Peer>,
+/// The membership that the directory has, so that `serve` needs no flags for it. Rejects a name that differs from the
+/// stored one.
+fn stored_membership(dir: &Path, name: Option<&String>) -> Result<Option<Membership>, Failure> {
+    let membership = match Membership::of(dir) {
+        Ok(Some(membership)) => membership,
+        Err(
+            error @ (LogError::MemberDamaged { .. }
+            | LogError::NodeDamaged { .. }
+            | LogError::NewerFormat { .. }),
+        ) => return Err(error.into()),
+        // Opening the log reports the same error.
+        Ok(None) | Err(_) => return Ok(None),
+    };
+    if let (Some(Peer { name, .. }), Some(other)) = (&membership.server, name)
+        && name != other
+    {
+        let message = format!("{} belongs to the node {name}, not to {other}", dir.display());
+        return Err(Failure::usage(message)
+            .hint(format!("use --node-name {name}, or name another directory with --dir")));
+    }
+    Ok(Some(membership))
 }
 
-impl KnownNode {
-    /// Reads the directory. Rejects a name that differs from the stored one.
-    pub(super) fn of(dir: &Path, name: Option<&String>) -> Result<Option<KnownNode>, Failure> {
-        let peer = match Membership::of(dir) {
-            Ok(Some(membership)) => membership.server,
-            Err(
-                error @ (LogError::MemberDamaged { .. }
-                | LogError::NodeDamaged { .. }
-                | LogError::NewerFormat { .. }),
-            ) => {
-                return Err(Failure::from(&error));
-            }
-            // Opening the log reports the same error.
-            Ok(None) | Err(_) => return Ok(None),
-        };
-        if let (Some(Peer { name, .. }), Some(other)) = (&peer, name)
-            && name != other
-        {
-            let message = format!("{} belongs to the node {name}, not to {other}", dir.display());
-            return Err(Failure::new(StableCode::Usage, message)
-                .hint(format!("use --node-name {name}, or name another directory with --dir")));
-        }
-        Ok(Some(KnownNode { peer }))
-    }
-
-    /// The name and the address of a node that is started without seeds.
-    pub(super) fn alone(self, dir: &Path) -> Result<Peer, Failure> {
-        self.peer.ok_or_else(|| {
-            let dir = dir.display();
-            let message =
-                format!("the node in {dir} isn't yet a member of a cluster");
-            Failure::usage(message).hint(format!(
-                "start it as before, with --node-name, and with --initial-nodes or --join; if that cluster never began, \
-                 `proglog -d {dir} cluster forget` lets it find another one"
-            ))
-        })
-    }
+/// The failure for a node without seeds that isn't in its stored membership.
+fn no_member(dir: &Path) -> Failure {
+    let dir = dir.display();
+    Failure::usage(format!("the node in {dir} isn't yet a member of a cluster")).hint(format!(
+        "start it as before, with --node-name, and with --initial-nodes or --join; if that cluster never began, \
+         `proglog -d {dir} cluster forget` lets it find another one"
+    ))
 }
 
 /// The failure for a named node that has neither a cluster nor seeds.

@@ -112,6 +112,7 @@ struct ListenerArgs<'a> {
 }
 
 impl<'a> ListenerArgs<'a> {
+    /// Rejects a listener for other machines that lacks TLS or authentication. With `--insecure`, it warns instead.
     fn look_up(
         &self,
         address: &'a ListenAddress,
@@ -121,13 +122,51 @@ impl<'a> ListenerArgs<'a> {
         let Some(protocol) = self.security else {
             return Interface::new(self.address_flag, address, server.exposure(is_insecure));
         };
-        let security = ListenerSecurity { flag: self.security_flag, protocol, server };
-        security.check_offered()?;
+        self.check_offered(protocol, server)?;
         let interface = Interface::look_up(self.address_flag, address)?;
-        if interface.is_public() {
-            security.allow_public(self.address_flag, address, is_insecure)?;
+        if interface.is_public()
+            && let Some(weakness) = weakness(protocol, server)
+        {
+            let message = format!(
+                "{} {address} can be reached from other machines, and {} {} has {weakness}",
+                self.address_flag,
+                self.security_flag,
+                protocol.name()
+            );
+            if !is_insecure {
+                let hint = "use sasl_ssl, or ssl with --tls-client-ca; or use --insecure if the network is trusted";
+                return Err(Failure::usage(message).hint(hint));
+            }
+            tracing::warn!("INSECURE: {message}");
         }
         Ok(interface)
+    }
+
+    /// Rejects a protocol that the server can't offer. The listener would be less protected than its flag says.
+    fn check_offered(
+        &self,
+        protocol: SecurityProtocol,
+        server: &SecurityArgs,
+    ) -> Result<(), Failure> {
+        let needed = if protocol.has_tls() && !server.has_tls() {
+            "--tls-cert and --tls-key"
+        } else if protocol.has_sasl() && !server.has_logins() && !server.stored_access {
+            "--users-file or --token-key"
+        } else {
+            return Ok(());
+        };
+        Err(Failure::usage(format!("{} {} needs {needed}", self.security_flag, protocol.name())))
+    }
+}
+
+/// What keeps a listener with this protocol from being safe for other machines, if anything.
+const fn weakness(protocol: SecurityProtocol, server: &SecurityArgs) -> Option<&'static str> {
+    match protocol {
+        SecurityProtocol::SaslSsl => None,
+        SecurityProtocol::Ssl if server.has_client_ca() => None,
+        SecurityProtocol::Ssl => Some("no authentication without --tls-client-ca"),
+        SecurityProtocol::SaslPlaintext => Some("no encryption"),
+        SecurityProtocol::Plaintext => Some("neither encryption nor authentication"),
     }
 }
 
@@ -250,57 +289,4 @@ impl KafkaInterfaces<'_> {
 pub(super) fn addresses(listeners: &[(TcpListener, Endpoint)]) -> KafkaAddresses {
     let address = |number: usize| Some(listeners.get(number)?.1.address.to_string());
     KafkaAddresses { internal: address(0), external: address(1) }
-}
-
-// Checks the security of one Kafka listener against the server's other flags.
-
-/// The value of `--kafka-security` or `--external-kafka-security`, with the server's settings that it relies on.
-pub(super) struct ListenerSecurity<'a> {
-    pub(super) flag: &'static str,
-    pub(super) protocol: SecurityProtocol,
-    pub(super) server: &'a SecurityArgs,
-}
-
-impl ListenerSecurity<'_> {
-    /// Rejects a protocol that the server can't offer. The listener would be less protected than its flag says.
-    fn check_offered(&self) -> Result<(), Failure> {
-        let needed = if self.protocol.has_tls() && !self.server.has_tls() {
-            "--tls-cert and --tls-key"
-        } else if self.protocol.has_sasl()
-            && !self.server.has_logins()
-            && !self.server.stored_access
-        {
-            "--users-file or --token-key"
-        } else {
-            return Ok(());
-        };
-        Err(Failure::usage(format!("{} {} needs {needed}", self.flag, self.protocol.name())))
-    }
-
-    /// Rejects a listener for other machines that lacks TLS or authentication. With `--insecure`, it warns instead.
-    pub(super) fn allow_public(
-        &self,
-        address_flag: &str,
-        address: &ListenAddress,
-        is_insecure: bool,
-    ) -> Result<(), Failure> {
-        let weakness = match self.protocol {
-            SecurityProtocol::SaslSsl => return Ok(()),
-            SecurityProtocol::Ssl if self.server.has_client_ca() => return Ok(()),
-            SecurityProtocol::Ssl => "no authentication without --tls-client-ca",
-            SecurityProtocol::SaslPlaintext => "no encryption",
-            SecurityProtocol::Plaintext => "neither encryption nor authentication",
-        };
-        let flag = self.flag;
-        let protocol = self.protocol.name();
-        let message = format!(
-            "{address_flag} {address} can be reached from other machines, and {flag} {protocol} has {weakness}"
-        );
-        if !is_insecure {
-            let hint = "use sasl_ssl, or ssl with --tls-client-ca; or use --insecure if the network is trusted";
-            return Err(Failure::usage(message).hint(hint));
-        }
-        tracing::warn!("INSECURE: {message}");
-        Ok(())
-    }
 }
