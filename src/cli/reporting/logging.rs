@@ -180,7 +180,7 @@ pub(crate) const fn level(verbose: u8, quiet: bool) -> LevelFilter {
 }
 
 /// Whether `NO_COLOR` is set and not empty.
-fn is_plain() -> bool {
+pub(crate) fn is_plain() -> bool {
     std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty())
 }
 

@@ -3,7 +3,6 @@
 
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
-use std::time::Instant;
 
 use super::logs::LogState;
 use super::sample::{Counters, Health, Look, Sample};
@@ -26,7 +25,7 @@ pub(super) struct DirectorySource {
 
 impl DirectorySource {
     pub(super) fn open(dir: &Path) -> Result<DirectorySource, Failure> {
-        let log = LogReader::open(dir).map_err(|error| Failure::from(&error))?;
+        let log = LogReader::open(dir)?;
         log_dir::check_waiting(&log, dir)?;
         let growth = Growth::of(&log.segments());
         Ok(DirectorySource { log, dir: dir.to_path_buf(), growth })
@@ -34,25 +33,17 @@ impl DirectorySource {
 
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
         let log = &self.log;
-        log.refresh().map_err(|error| Failure::from(&error))?;
+        log.refresh()?;
         let segments = log.segments();
         self.growth.grow(&segments);
-        let lowest = log.log_start().map_err(|error| Failure::from(&error))?;
+        let lowest = log.log_start()?;
+        let sample = Sample::new(health(log, &self.dir), segments.len() as u64, log.size_bytes());
+        let appended = Counters { records: log.append_offset().0, bytes: Some(self.growth.bytes) };
         Ok(Sample {
-            at: Instant::now(),
-            address: None,
-            health: health(log, &self.dir),
             offsets: Some((lowest.0, log.stable_offset().0)),
-            committed: None,
-            n_segments: segments.len() as u64,
-            bytes: log.size_bytes(),
-            appended: Some(Counters {
-                records: log.append_offset().0,
-                bytes: Some(self.growth.bytes),
-            }),
-            by_topic: None,
+            appended: Some(appended),
             disk: DiskUse::measure(&self.dir).ok().map(Into::into),
-            server: None,
+            ..sample
         })
     }
 }

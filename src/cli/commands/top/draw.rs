@@ -30,22 +30,12 @@ const GAUGE_WIDTH: u16 = 20;
 /// Styles, with or without colors.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Palette {
-    has_colors: bool,
+    pub(super) has_colors: bool,
 }
 
 impl Palette {
-    /// Turns colors off if `NO_COLOR` is set and not empty.
-    pub(super) fn of_environment() -> Palette {
-        let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
-        Palette { has_colors: !no_color }
-    }
-
     fn colored(self, color: Color) -> Style {
         if self.has_colors { Style::new().fg(color) } else { Style::new() }
-    }
-
-    fn title(self) -> Style {
-        Style::new().add_modifier(Modifier::BOLD)
     }
 
     fn name(self) -> Style {
@@ -72,8 +62,10 @@ pub(super) fn draw(frame: &mut Frame<'_>, view: &View, palette: Palette) {
     screen.blank();
     screen.log(sample, &view.scope);
     screen.disk(sample.disk.as_ref());
-    screen.connections(sample.server.as_ref());
-    screen.latencies(rates, sample.server.is_some());
+    if let Some(server) = &sample.server {
+        screen.connections(server);
+        screen.latencies(rates);
+    }
     screen.flows(view, rates, sample.server.is_some());
 }
 
@@ -113,7 +105,7 @@ impl Screen<'_, '_> {
     }
 
     fn head(&mut self, view: &View) {
-        let title = Span::styled("proglog top", self.palette.title());
+        let title = Span::styled("proglog top", Style::new().add_modifier(Modifier::BOLD));
         let time = display_time(view.at_us);
         let time = time.split('T').nth(1).and_then(|time| time.split('.').next()).unwrap_or("");
         let target = Span::raw(match &view.scope {
@@ -127,11 +119,10 @@ impl Screen<'_, '_> {
 
     fn health(&mut self, view: &View) {
         let (word, detail, is_good) = match (&view.trouble, &view.sample) {
-            (Some(failure), _) => ("UNKNOWN", Some(failure.message.clone()), false),
             (None, Some(Sample { health, .. })) => {
-                (spoken(health.word), health.detail.clone(), health.is_good)
+                (spoken(health.word), health.detail.as_ref(), health.is_good)
             }
-            (None, None) => ("UNKNOWN", None, false),
+            (trouble, _) => ("UNKNOWN", trouble.as_ref().map(|it| &it.message), false),
         };
         let style = if is_good { self.palette.good() } else { self.palette.bad() };
         let detail = detail.map_or_else(String::new, |detail| format!("  {detail}"));
@@ -168,8 +159,7 @@ impl Screen<'_, '_> {
         let style = if is_over { self.palette.bad() } else { Style::new() };
         let name = Span::styled(padded("disk"), self.palette.name());
         let [name_area, rest] = split(area, NAME_WIDTH);
-        let width = GAUGE_WIDTH;
-        let [gauge_area, text_area] = split(rest, width);
+        let [gauge_area, text_area] = split(rest, GAUGE_WIDTH);
         let gauge = LineGauge::default()
             .label("")
             .ratio(disk.used_ratio.clamp(0.0, 1.0))
@@ -181,8 +171,7 @@ impl Screen<'_, '_> {
         self.frame.render_widget(Line::from(text), text_area);
     }
 
-    fn connections(&mut self, server: Option<&ServerMetrics>) {
-        let Some(server) = server else { return };
+    fn connections(&mut self, server: &ServerMetrics) {
         let http = server.http_connections;
         let grpc = server.grpc_connections;
         self.row("connections", format!("HTTP {http}, gRPC {grpc}"));
@@ -191,10 +180,7 @@ impl Screen<'_, '_> {
         }
     }
 
-    fn latencies(&mut self, rates: Option<&Rates>, is_told: bool) {
-        if !is_told {
-            return;
-        }
+    fn latencies(&mut self, rates: Option<&Rates>) {
         self.blank();
         let latency = |of: fn(&Rates) -> Option<Quantiles>| rates.and_then(of);
         self.row("latency", format!("{:>10}  {:>10}", "p50", "p99"));

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::rates::{Flow, TopicRate};
-use super::sample::RegistrySize;
+use super::sample::{RegistrySize, Sample};
 use super::sampler::SampleResult;
 use super::source::WatchTarget;
 use super::units;
@@ -93,17 +93,13 @@ fn time(view: &View) -> String {
 type Column = (&'static str, usize, String);
 
 fn header(view: &View) -> String {
-    let columns = columns(view).into_iter();
-    joined(columns.map(|(name, width, _)| format!("{name:>width$}")))
+    let names = columns(view).into_iter().map(|(name, width, _)| format!("{name:>width$}"));
+    Vec::from_iter(names).join("  ")
 }
 
 fn row(view: &View) -> String {
-    let columns = columns(view).into_iter();
-    joined(columns.map(|(_, width, value)| format!("{value:>width$}")))
-}
-
-fn joined(columns: impl Iterator<Item = String>) -> String {
-    columns.collect::<Vec<_>>().join("  ")
+    let values = columns(view).into_iter().map(|(_, width, value)| format!("{value:>width$}"));
+    Vec::from_iter(values).join("  ")
 }
 
 /// The columns for which the target has values.
@@ -202,14 +198,12 @@ impl<'a> Line<'a> {
         };
         let line = Line { time: display_time(view.at_us), dir, server, ..Line::default() };
         match (&view.trouble, &view.sample) {
-            (Some(error), _) => Line { state: "unknown", error: Some(error), ..line },
-            (None, None) => Line { state: "unknown", ..line },
-            (None, Some(_)) => line.with_sample(view).with_rates(view),
+            (None, Some(sample)) => line.with_sample(sample).with_rates(view),
+            (trouble, _) => Line { state: "unknown", error: trouble.as_ref(), ..line },
         }
     }
 
-    fn with_sample(self, view: &'a View) -> Line<'a> {
-        let Some(sample) = &view.sample else { return self };
+    fn with_sample(self, sample: &'a Sample) -> Line<'a> {
         let disk = sample.disk;
         let server = sample.server.as_ref();
         Line {

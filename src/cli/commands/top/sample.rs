@@ -82,6 +82,23 @@ pub(super) struct RegistrySize {
 }
 
 impl Sample {
+    /// A sample of this moment, with the values that every source reports.
+    pub(super) fn new(health: Health, n_segments: u64, bytes: u64) -> Sample {
+        Sample {
+            at: Instant::now(),
+            address: None,
+            health,
+            offsets: None,
+            committed: None,
+            n_segments,
+            bytes,
+            appended: None,
+            by_topic: None,
+            disk: None,
+            server: None,
+        }
+    }
+
     /// The sample of a topic, without counters. Its state is `word`, or `bad_word` if a partition has a problem.
     pub(super) fn of_topic(
         logs: &[LogState],
@@ -93,19 +110,8 @@ impl Sample {
             None => Health::good(word),
             detail => Health { word: bad_word, detail, is_good: false },
         };
-        Sample {
-            at: Instant::now(),
-            address: None,
-            health,
-            offsets: None,
-            committed: None,
-            n_segments: logs.iter().map(|log| log.segments).sum(),
-            bytes: logs.iter().map(|log| log.bytes).sum(),
-            appended: None,
-            by_topic: None,
-            disk: None,
-            server: None,
-        }
+        let n_segments = logs.iter().map(|log| log.segments).sum();
+        Sample::new(health, n_segments, logs.iter().map(|log| log.bytes).sum())
     }
 }
 

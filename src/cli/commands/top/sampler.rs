@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::sample::Sample;
 use super::source::SampleSource;
-use crate::cli::reporting::failure::Failure;
-use crate::error::StableCode;
+use crate::cli::reporting::failure::{Failure, failed};
 
 /// A sample, or why it failed.
 pub(super) type SampleResult = Result<Sample, Failure>;
@@ -33,7 +32,5 @@ pub(super) fn start(
         }
     };
     let started = thread::Builder::new().name("sampler".to_owned()).spawn(sampling);
-    started
-        .map(|_| receiver)
-        .map_err(|error| Failure::new(StableCode::Io, format!("can't start a thread: {error}")))
+    started.map(|_| receiver).map_err(|error| failed("start a thread", &error))
 }

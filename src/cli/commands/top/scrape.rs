@@ -1,7 +1,6 @@
 //! Makes a sample from a server's metrics.
 
 use std::collections::HashMap;
-use std::time::Instant;
 
 use serde::Deserialize;
 
@@ -124,19 +123,12 @@ impl MetricValues<'_> {
 
     /// `None` if these aren't a log's metrics.
     pub(super) fn sample(&self, about: Option<LogDescription>) -> Option<Sample> {
+        let health = self.health(about.as_ref())?;
+        let lowest = self.count("proglog_lowest_offset")?;
+        let n_segments = self.count("proglog_segments")?;
         let sample = Sample {
-            at: Instant::now(),
-            address: None,
-            health: self.health(about.as_ref())?,
-            offsets: Some((
-                self.count("proglog_lowest_offset")?,
-                self.count("proglog_next_offset")?,
-            )),
-            committed: None,
-            n_segments: self.count("proglog_segments")?,
-            bytes: self.count("proglog_store_bytes")?,
+            offsets: Some((lowest, self.count("proglog_next_offset")?)),
             appended: Some(self.counted("append")?),
-            by_topic: None,
             disk: self.disk(),
             server: Some(ServerMetrics {
                 read: Some(self.counted("read")?),
@@ -148,6 +140,7 @@ impl MetricValues<'_> {
                 registry: self.registry(),
                 started_s: self.value("process_start_time_seconds"),
             }),
+            ..Sample::new(health, n_segments, self.count("proglog_store_bytes")?)
         };
 
         let Some(about) = about else { return Some(sample) };

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::runtime::Runtime;
 
@@ -25,17 +25,6 @@ pub(super) enum WatchTarget {
     Directory(PathBuf),
     Http(String),
     Grpc(String),
-}
-
-impl WatchTarget {
-    /// Replaces a list of servers with the one that responded.
-    pub(super) fn note_responder(&mut self, responder: Option<&String>) {
-        if let (WatchTarget::Http(shown) | WatchTarget::Grpc(shown), Some(responder)) =
-            (self, responder)
-        {
-            shown.clone_from(responder);
-        }
-    }
 }
 
 /// Takes samples of one log, of a topic, or of all logs.
@@ -103,7 +92,6 @@ impl SampleSource {
         }
     }
 
-    /// Takes one sample.
     pub(super) fn sample(&mut self) -> Result<Sample, Failure> {
         let (mut sample, logs) = self.interface.look(&self.scope)?;
         let Some(logs) = logs else { return Ok(sample) };
@@ -184,17 +172,11 @@ impl GrpcSource {
 }
 
 fn sample(status: LogStatus) -> Sample {
+    let health = Health::of_server(status.refusal.map(|(_, message)| message));
     Sample {
-        at: Instant::now(),
-        address: None,
-        health: Health::of_server(status.refusal.map(|(_, message)| message)),
         offsets: Some((status.lowest.0, status.next.0)),
         committed: Some(status.committed.0),
-        n_segments: status.n_segments,
-        bytes: status.size_bytes,
         appended: Some(Counters { records: status.append_offset.0, bytes: None }),
-        by_topic: None,
-        disk: None,
-        server: None,
+        ..Sample::new(health, status.n_segments, status.size_bytes)
     }
 }

@@ -13,7 +13,7 @@ use super::lines::sampler_is_gone;
 use super::sampler::SampleResult;
 use super::view::View;
 use crate::cli::reporting::failure::Failure;
-use crate::cli::reporting::logging::ScreenGuard;
+use crate::cli::reporting::logging::{ScreenGuard, is_plain};
 use crate::error::StableCode;
 
 /// How long to wait for a key before checking for samples and signals.
@@ -25,15 +25,14 @@ pub(super) fn run(
     samples: &Receiver<SampleResult>,
     stopping: &AtomicBool,
 ) -> Result<(), Failure> {
-    let palette = Palette::of_environment();
     let _screen = ScreenGuard::begin();
     let mut terminal = ratatui::try_init().map_err(|error| {
         // The terminal may be half initialized.
         let _ = ratatui::try_restore();
-        failed(&error)
+        failed(error)
     })?;
-    let watched = watch(&mut terminal, view, samples, stopping, palette);
-    let restored = ratatui::try_restore().map_err(|error| failed(&error));
+    let watched = watch(&mut terminal, view, samples, stopping);
+    let restored = ratatui::try_restore().map_err(failed);
     watched.and(restored)
 }
 
@@ -42,18 +41,20 @@ fn watch(
     view: &mut View,
     samples: &Receiver<SampleResult>,
     stopping: &AtomicBool,
-    palette: Palette,
 ) -> Result<(), Failure> {
+    let palette = Palette { has_colors: !is_plain() };
     loop {
-        terminal.draw(|frame| draw(frame, view, palette)).map_err(|error| failed(&error))?;
+        terminal.draw(|frame| draw(frame, view, palette)).map_err(failed)?;
         loop {
             if stopping.load(Ordering::SeqCst) {
                 return Ok(());
             }
-            match read_input().map_err(|error| failed(&error))? {
-                TerminalInput::Enough => return Ok(()),
-                TerminalInput::Resized => break,
-                TerminalInput::Nothing => {}
+            if event::poll(CHECK_INTERVAL).map_err(failed)? {
+                match event::read().map_err(failed)? {
+                    Event::Key(key) if is_enough(key) => return Ok(()),
+                    Event::Resize(_, _) => break,
+                    _ => {}
+                }
             }
             match samples.try_recv() {
                 Ok(taken) => {
@@ -65,23 +66,6 @@ fn watch(
             }
         }
     }
-}
-
-enum TerminalInput {
-    Enough,
-    Resized,
-    Nothing,
-}
-
-fn read_input() -> io::Result<TerminalInput> {
-    if !event::poll(CHECK_INTERVAL)? {
-        return Ok(TerminalInput::Nothing);
-    }
-    Ok(match event::read()? {
-        Event::Key(key) if is_enough(key) => TerminalInput::Enough,
-        Event::Resize(_, _) => TerminalInput::Resized,
-        _ => TerminalInput::Nothing,
-    })
 }
 
 /// Whether the key ends the program. While the terminal is in use, Ctrl-C is a key like any other.
@@ -96,7 +80,7 @@ fn is_enough(key: KeyEvent) -> bool {
     }
 }
 
-fn failed(error: &io::Error) -> Failure {
+fn failed(error: io::Error) -> Failure {
     Failure::new(StableCode::Io, format!("can't use the terminal: {error}"))
         .hint("`proglog top --count N` prints lines instead")
 }

@@ -55,7 +55,12 @@ impl View {
             Ok(now) => {
                 let before = self.sample.as_ref();
                 self.rates = before.and_then(|before| Rates::between(before, &now));
-                self.target.note_responder(now.address.as_ref());
+                // The server that has responded replaces a list of servers.
+                if let WatchTarget::Http(shown) | WatchTarget::Grpc(shown) = &mut self.target
+                    && let Some(responder) = &now.address
+                {
+                    shown.clone_from(responder);
+                }
                 self.sample = Some(now);
                 self.trouble = None;
             }
