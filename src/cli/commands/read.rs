@@ -44,7 +44,7 @@ use crate::cli::reporting::exit::Exit;
 use crate::cli::reporting::failure::Failure;
 use crate::cli::system::log_dir;
 use crate::cli::system::stop::Stop;
-use crate::cli::target::Target;
+use crate::cli::target::{Directory, Target};
 use crate::error::StableCode;
 use crate::log::{LogEntry, LogName};
 
@@ -145,11 +145,11 @@ fn open_target(args: &ReadArgs, context: &Context, stop: &Stop) -> Result<Target
         return Ok(Target::Server(server));
     }
 
-    let mut target = Target::directory(&context.root).keeping_readers();
+    let mut dir = Directory::new(&context.root).keeping_readers();
     if args.only_prints() && (args.merges() || !context.log.is_default()) {
-        target.ignore_damaged_catalog();
+        dir.ignore_damaged_catalog();
     }
-    Ok(target)
+    Ok(Target::Directory(dir))
 }
 
 /// Shuffles the addresses to balance readers across the nodes.

@@ -13,6 +13,7 @@ use crate::log::{
     Offset,
 };
 
+#[derive(Default)]
 pub(crate) struct Directory {
     pub(super) root: PathBuf,
     catalog: OnceLock<CatalogReader>,
@@ -29,18 +30,11 @@ pub(crate) struct Directory {
 
 impl Directory {
     pub(crate) fn new(root: &Path) -> Directory {
-        Directory {
-            root: root.to_owned(),
-            catalog: OnceLock::new(),
-            locked: OnceLock::new(),
-            readers: Mutex::default(),
-            max_readers: 1,
-            undeleted: BTreeMap::new(),
-            is_restored: false,
-        }
+        Directory { root: root.to_owned(), max_readers: 1, ..Directory::default() }
     }
 
-    /// Keeps the logs open between calls, as far as the limit of open files allows.
+    /// For a command that takes turns between many logs: keeps them open between calls, as far as the limit of open
+    /// files allows.
     pub(crate) fn keeping_readers(self) -> Directory {
         Directory { max_readers: file_limit::readers(file_limit::raise()), ..self }
     }
@@ -54,7 +48,7 @@ impl Directory {
     }
 
     /// Finds the logs by their folders if the catalog is damaged. Returns whether it is.
-    pub(super) fn ignore_damaged_catalog(&mut self) -> bool {
+    pub(crate) fn ignore_damaged_catalog(&mut self) -> bool {
         let Some(reader) = rescue::by_folders(&self.root) else { return false };
         self.catalog = reader.into();
         true

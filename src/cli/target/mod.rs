@@ -39,16 +39,6 @@ impl Target {
         Target::Directory(Directory::new(root))
     }
 
-    /// The same target, for a command that takes turns between many logs: a directory keeps them open, as far as
-    /// the limit of open files allows.
-    pub(crate) fn keeping_readers(self) -> Target {
-        match self {
-            Target::Directory(dir) => Target::Directory(dir.keeping_readers()),
-            #[cfg(feature = "program")]
-            server @ Target::Server(_) => server,
-        }
-    }
-
     /// Lets a command read the records of a directory whose catalog is damaged. It sees no settings or cursors then.
     pub(crate) fn ignore_damaged_catalog(&mut self) -> bool {
         match self {

@@ -68,20 +68,10 @@ pub(crate) struct Resolved {
 impl Target {
     /// The offsets that `spec` stands for now.
     pub(crate) fn resolve(&self, log: &LogEntry, spec: OffsetSpec) -> Result<ReadRange, Failure> {
-        self.resolve_at(log, spec, now_us())
+        Ok(self.resolve_as(log, spec, SpanEnd::Position, now_us())?.range)
     }
 
-    /// Like [`Target::resolve`], with relative times that count from `now_us`.
-    pub(crate) fn resolve_at(
-        &self,
-        log: &LogEntry,
-        spec: OffsetSpec,
-        now_us: u64,
-    ) -> Result<ReadRange, Failure> {
-        Ok(self.resolve_as(log, spec, SpanEnd::Position, now_us)?.range)
-    }
-
-    /// Like [`Target::resolve_at`], also for a search.
+    /// Like [`Target::resolve`], also for a search, and with relative times that count from `now_us`.
     pub(crate) fn resolve_as(
         &self,
         log: &LogEntry,
@@ -283,7 +273,7 @@ impl Target {
             TruncatePoint::End => Ok(offsets.end),
             TruncatePoint::Time(time) => {
                 let spec = OffsetSpec::Times { from: Some(time), to: None };
-                let before = self.resolve_at(log, spec, now_us)?.from;
+                let before = self.resolve_as(log, spec, SpanEnd::Position, now_us)?.range.from;
                 offsets.end = offsets.end.max(before);
                 self.sparing_lost_start(log, before)
             }
@@ -331,13 +321,8 @@ impl Target {
                 let reader = dir.reader(log)?;
                 let entry = dir.entry(&log.name)?;
                 let segments = reader.segments();
-                let plan = request.plan(
-                    &entry,
-                    &segments,
-                    offsets.end,
-                    || Ok(reader.segment_sizes()),
-                    context,
-                )?;
+                let sizes = || reader.segment_sizes();
+                let plan = request.plan(&entry, &segments, offsets.end, sizes, context)?;
                 Ok(Removal::of(&entry, &segments, plan.eviction, plan.first_local))
             }
             #[cfg(feature = "program")]

@@ -88,8 +88,9 @@ impl ConsumerOffsets for GroupOffsets<'_> {
         .field("offset", offset.0)
     }
 
+    /// Fails if members have joined. The partition only keeps the request small.
     fn check(&self, reader: &RecordReader<'_>) -> Result<(), Failure> {
-        self.check_inactive(&reader.partitions[0])
+        self.look_up(Some(reader.partitions[0].number())).map(drop)
     }
 }
 
@@ -134,11 +135,6 @@ impl<'a> GroupOffsets<'a> {
             CatalogError::GroupActive { name: self.group.to_owned(), n_members: found.n_members };
         Err(Failure::from(LogError::from(active))
             .hint("stop its consumers first, or leave out --group to read without a commit"))
-    }
-
-    /// Fails if members have joined. The partition only keeps the request small.
-    pub(super) fn check_inactive(&self, any: &MergedPartition) -> Result<(), Failure> {
-        self.look_up(Some(any.number())).map(drop)
     }
 
     pub(super) fn is_empty(&self) -> bool {

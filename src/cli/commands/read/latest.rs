@@ -194,10 +194,7 @@ impl<'a> Latest<'a> {
         let Some((key, first, second)) = &self.first_split else { return };
         let key = match str::from_utf8(key) {
             Ok(text) if !text.contains(char::is_control) => format!("`{text}`"),
-            _ => format!(
-                "{} (in hex)",
-                String::from_iter(key.iter().map(|byte| format!("{byte:02x}")))
-            ),
+            _ => format!("{} (in hex)", const_hex::encode(key)),
         };
         self.source.context.note(&format!(
             "records of one key are in several partitions, for {} such as {key} in {first} and {second}; the newest \

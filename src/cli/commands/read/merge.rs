@@ -73,6 +73,7 @@ impl MergedPartition {
         log: LogEntry,
         unread: Range<Offset>,
     ) -> MergedPartition {
+        let context = source.args.filter.context();
         MergedPartition {
             renderer: source.renderer(&log),
             log,
@@ -81,11 +82,7 @@ impl MergedPartition {
             lost_start: None,
             last_tag: None,
             searched_from: unread.start,
-            surroundings: source
-                .args
-                .filter
-                .context()
-                .map(|it| Surroundings::new(it, unread.start)),
+            surroundings: context.map(|size| Surroundings::new(size, unread.start)),
             n_owed: 0,
             step: FIRST_STEP,
             reported_before: unread.start,

@@ -166,9 +166,13 @@ impl<'a> RecordReader<'a> {
         Ok(reader)
     }
 
+    /// Remembers the last record of each partition, so that [`poll`] notices a log that has lost it.
     fn prepare_to_follow(&mut self) -> Result<(), Failure> {
         if self.follows && self.polls() {
-            prepare(&self.source.target, &mut self.partitions)?;
+            let target = &self.source.target;
+            for partition in &mut self.partitions {
+                partition.last_tag = tag_before(&partition.log, partition.unread.end, target)?;
+            }
         }
         Ok(())
     }
@@ -363,19 +367,8 @@ impl<'a> RecordReader<'a> {
 
 // `read --follow` without an open scan: looks for new records and partitions, and for logs that have lost records.
 
-/// Remembers the last record of each partition, so that [`poll`] notices a log that has lost it.
-pub(super) fn prepare(target: &Target, partitions: &mut [MergedPartition]) -> Result<(), Failure> {
-    for partition in partitions {
-        partition.last_tag = tag_before(&partition.log, partition.unread.end, target)?;
-    }
-    Ok(())
-}
-
 /// Adds the new records, and the new partitions of a topic. Fails if a log that was being read is gone or replaced.
-pub(super) fn poll(
-    source: &ReadSource<'_>,
-    partitions: &mut Vec<MergedPartition>,
-) -> Result<(), Failure> {
+fn poll(source: &ReadSource<'_>, partitions: &mut Vec<MergedPartition>) -> Result<(), Failure> {
     if let Some(topic) = &source.args.topic {
         return poll_topic(source, topic, partitions);
     }
@@ -448,11 +441,8 @@ fn advance(partition: &mut MergedPartition, end: Offset, target: &Target) -> Res
     } else if end > seen {
         // The new tag comes first, so that a restore between the two calls is noticed.
         let last_tag = tag_before(log, end, target)?;
-        if partition
-            .last_tag
-            .zip(tag_before(log, seen, target)?)
-            .is_some_and(|(old, new)| old != new)
-        {
+        let tags = partition.last_tag.zip(tag_before(log, seen, target)?);
+        if tags.is_some_and(|(old, new)| old != new) {
             return Err(replaced(log, seen));
         }
         partition.last_tag = last_tag;

@@ -62,12 +62,12 @@ impl Truncation {
         entry: &'a LogEntry,
         segments: &[SegmentInfo],
         append_offset: Offset,
-        sizes: impl FnOnce() -> Result<Vec<SegmentSize>, LogError>,
+        sizes: impl FnOnce() -> Vec<SegmentSize>,
         context: &Context,
     ) -> Result<RemovalPlan<'a>, LogError> {
         let facts = RemovalFacts {
             entry,
-            segments: &counted_for_hold(segments.to_vec(), self.hold_bytes, sizes)?,
+            segments: &counted_for_hold(segments.to_vec(), self.hold_bytes, || Ok(sizes()))?,
             first_local: segments.first().map_or(Offset(0), |first| first.base_offset),
             stable_offset: entry.numbers.stable_limit().unwrap_or(append_offset),
             append_offset,
@@ -115,13 +115,8 @@ impl Truncation {
 
         let segments = log.segments();
         let trimmed = dir.entry(name).and_then(|entry| {
-            let plan = self.plan(
-                &entry,
-                &segments,
-                log.append_offset(),
-                || Ok(log.segment_sizes()),
-                context,
-            )?;
+            let sizes = || log.segment_sizes();
+            let plan = self.plan(&entry, &segments, log.append_offset(), sizes, context)?;
             if let Some(change) = plan.eviction_change() {
                 let file = &dir.catalog()?.file;
                 Ballast::of_catalog(file).retry_keeping(0, || file.change(change.clone()))?;

@@ -13,6 +13,7 @@ use crate::text::decoded_record::DecodedRecord;
 /// With the wrong schema, every record of a topic is broken.
 const MAX_NOTES: u64 = 100;
 
+#[derive(Default)]
 pub(super) struct Notes {
     context: Context,
     /// The log of the records, if the command has several.
@@ -29,16 +30,7 @@ pub(super) struct Notes {
 
 impl Notes {
     pub(super) fn new(context: &Context) -> Notes {
-        Notes {
-            context: context.clone(),
-            log: None,
-            last_failed: HashMap::new(),
-            shared_causes: HashSet::new(),
-            noted_caveats: HashSet::new(),
-            n_notes: 0,
-            n_records: 0,
-            has_unnoted: false,
-        }
+        Notes { context: context.clone(), ..Notes::default() }
     }
 
     /// Takes a record whose key or value has an error.

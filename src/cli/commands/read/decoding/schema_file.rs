@@ -172,19 +172,17 @@ fn import(
 /// An import may be relative to a named folder, or to any folder above `root`. It may also be the only named file, or
 /// in the end the only listed one, whose path ends with its name.
 fn find_import(root: &Path, name: &str, paths: &[PathBuf], files: &[PathBuf]) -> Option<PathBuf> {
-    let only = |among: &[PathBuf], end: &Path| match Vec::from_iter(
-        among.iter().filter(|path| *path != root && path.ends_with(end)),
-    )[..]
-    {
-        [only] => Some(only.clone()),
-        _ => None,
-    };
     let name = Path::new(name);
+    let only = |among: &[PathBuf]| {
+        let mut found = among.iter().filter(|path| *path != root && path.ends_with(name));
+        let first = found.next()?;
+        found.next().is_none().then(|| first.clone())
+    };
     let full_root = absolute(root).ok()?;
     let folders = paths.iter().map(PathBuf::as_path).chain(full_root.ancestors());
-    only(paths, name)
+    only(paths)
         .or_else(|| folders.map(|folder| folder.join(name)).find(|path| path.is_file()))
-        .or_else(|| only(files, name))
+        .or_else(|| only(files))
 }
 
 fn read(path: &Path) -> io::Result<Vec<u8>> {
