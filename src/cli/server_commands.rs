@@ -66,23 +66,17 @@ impl ServerCommand {
     }
 
     pub(crate) fn run(self, context: &Context, out: &mut impl Write) -> anyhow::Result<Exit> {
+        // A command whose exit code is a verdict runs to its end even if its output is closed.
+        let for_verdict = &mut IgnoringClosedPipe::new(&mut *out);
         match self {
             ServerCommand::Serve(args) => serve::run(*args, None, context, out),
             ServerCommand::Dev(args) => dev::run(args, context, out),
-            ServerCommand::Cluster(args) => {
-                cluster::run(args, context, &mut IgnoringClosedPipe::new(out))
-            }
-            ServerCommand::Promote(args) => {
-                promote::run(&args, context, &mut IgnoringClosedPipe::new(out))
-            }
-            ServerCommand::Bucket(args) => {
-                bucket::run(args, context, &mut IgnoringClosedPipe::new(out))
-            }
+            ServerCommand::Cluster(args) => cluster::run(args, context, for_verdict),
+            ServerCommand::Promote(args) => promote::run(&args, context, for_verdict),
+            ServerCommand::Bucket(args) => bucket::run(args, context, for_verdict),
             ServerCommand::Users(args) => users::run(args, context, out),
-            ServerCommand::Token(args) => {
-                token::run(args, context, &mut IgnoringClosedPipe::new(out))
-            }
-            ServerCommand::Acl(args) => acl::run(args, context, &mut IgnoringClosedPipe::new(out)),
+            ServerCommand::Token(args) => token::run(args, context, for_verdict),
+            ServerCommand::Acl(args) => acl::run(args, context, for_verdict),
             ServerCommand::Certs(args) => certs::run(args, context, out),
         }
     }

@@ -174,14 +174,7 @@ impl AuthArgs {
         };
         password.map_err(|error| Failure::new(StableCode::Password, error.to_string()))
     }
-}
 
-/// The value of a variable that has no flag, because it is a secret.
-fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.is_empty())
-}
-
-impl AuthArgs {
     /// The configuration of a client that uses these flags.
     pub(crate) fn config(&self) -> Result<ClientConfig, Failure> {
         Ok(ClientConfig { tls: self.tls()?, token: self.token()?, ..ClientConfig::default() })
@@ -220,6 +213,11 @@ impl AuthArgs {
             && self.password_file.is_none()
             && variable("PROGLOG_PASSWORD").is_none()
     }
+}
+
+/// The value of a variable that has no flag, because it is a secret.
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 impl ServerArgs {
@@ -265,13 +263,8 @@ impl ServerArgs {
         let total = self.retry_for.unwrap_or(default);
         let retry = RetryConfig { total, ..RetryConfig::default() };
         let config = ClientConfig { retry, ..self.auth.config()? };
-        let connected = BlockingClient::connect(
-            (address, log),
-            config,
-            self.retry_for.unwrap_or_default(),
-            times,
-        );
-        connected.map_err(|mut failure| {
+        let retry_for = self.retry_for.unwrap_or_default();
+        BlockingClient::connect(address, log, config, retry_for, times).map_err(|mut failure| {
             let may_be_starting = failure.code == StableCode::Unavailable
                 && !failure.message.contains(crate::client::EXPECTS_TLS);
             if may_be_starting && self.retry_for.is_none() {

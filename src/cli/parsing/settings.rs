@@ -19,7 +19,7 @@ use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Read};
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::builder::OsStr;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -70,30 +70,27 @@ fn with_config(
 ) -> Result<(Command, ConfigFile), Failure> {
     // Check values without the environment, so that its mistakes aren't blamed on the file.
     let root = without_environment(command.clone());
-    let mut file = ConfigReader { path: path.into(), text, root, lines: BTreeMap::new() };
+    let file = ConfigFile { path: path.into(), lines: BTreeMap::new() };
+    let mut reader = ConfigReader { file, text, root, subcommands: Vec::new() };
     let table = DeTable::parse(text)
-        .map_err(|error| file.failure(error.span().unwrap_or_default(), error.message()))?;
-    let command = file.apply(command, table.get_ref(), &mut Vec::new())?;
-    Ok((command, ConfigFile { path: file.path, lines: file.lines }))
+        .map_err(|error| reader.failure(error.span().unwrap_or_default(), error.message()))?;
+    let command = reader.apply(command, table.get_ref())?;
+    Ok((command, reader.file))
 }
 
 struct ConfigReader<'a> {
-    path: PathBuf,
+    /// Has the lines of the keys that were applied.
+    file: ConfigFile,
     text: &'a str,
     /// The unchanged command, to check values with.
     root: Command,
-    /// The lines of the keys that were applied.
-    lines: BTreeMap<String, usize>,
+    /// The path from the top to the command whose table is being applied.
+    subcommands: Vec<String>,
 }
 
 impl ConfigReader<'_> {
-    /// Applies one table to its command. `subcommands` is the path from the top to that command.
-    fn apply(
-        &mut self,
-        mut command: Command,
-        table: &DeTable<'_>,
-        subcommands: &mut Vec<String>,
-    ) -> Result<Command, Failure> {
+    /// Applies one table to its command.
+    fn apply(&mut self, mut command: Command, table: &DeTable<'_>) -> Result<Command, Failure> {
         for (key, value) in table {
             let name = key.get_ref().as_ref();
             if let DeValue::Table(table) = value.get_ref() {
@@ -102,21 +99,22 @@ impl ConfigReader<'_> {
                 }
                 let found = command.find_subcommand(name).filter(|it| has_table(it));
                 let Some(subcommand) = found.cloned() else {
-                    return Err(self.unknown(&command, key.span(), name, subcommands));
+                    return Err(self.unknown(&command, key.span(), name));
                 };
-                subcommands.push(name.to_owned());
-                let subcommand = self.apply(subcommand, table, subcommands)?;
-                subcommands.pop();
+                self.subcommands.push(name.to_owned());
+                let subcommand = self.apply(subcommand, table)?;
+                self.subcommands.pop();
                 command = command.mut_subcommand(name, |_| subcommand);
                 continue;
             }
 
             let Some(arg) = find_arg(&command, name) else {
-                return Err(self.unknown(&command, key.span(), name, subcommands));
+                return Err(self.unknown(&command, key.span(), name));
             };
-            let values = self.values(arg, name, value, subcommands)?;
+            let values = self.values(arg, name, value)?;
             let id = arg.get_id().clone();
-            self.lines.insert(dotted(subcommands, name), self.line(&key.span()));
+            let line = self.line(&key.span());
+            self.file.lines.insert(dotted(&self.subcommands, name), line);
             command =
                 command.mut_arg(id, |arg| arg.default_values(values.into_iter().map(OsStr::from)));
         }
@@ -129,7 +127,6 @@ impl ConfigReader<'_> {
         arg: &Arg,
         name: &str,
         value: &Spanned<DeValue<'_>>,
-        subcommands: &[String],
     ) -> Result<Vec<String>, Failure> {
         let list = match value.get_ref() {
             DeValue::Array(array) if matches!(arg.get_action(), ArgAction::Append) => {
@@ -142,18 +139,15 @@ impl ConfigReader<'_> {
                 "it has {} values, but a list may have at most {MAX_LIST_VALUES}",
                 list.len()
             );
-            return Err(self.bad(value.span(), name, subcommands, &reason));
+            return Err(self.bad(value.span(), name, &reason));
         }
 
         let mut values = Vec::new();
         for value in list {
             let text = scalar(arg, value.get_ref()).and_then(|text| home::expanded(arg, text));
-            let text = match text {
-                Ok(text) => text,
-                Err(reason) => return Err(self.bad(value.span(), name, subcommands, &reason)),
-            };
-            if let Some(reason) = self.rejection(arg, name, &text, subcommands) {
-                return Err(self.bad(value.span(), name, subcommands, &reason));
+            let text = text.map_err(|reason| self.bad(value.span(), name, &reason))?;
+            if let Some(reason) = self.rejection(arg, name, &text) {
+                return Err(self.bad(value.span(), name, &reason));
             }
             values.push(text);
         }
@@ -161,19 +155,13 @@ impl ConfigReader<'_> {
     }
 
     /// Why the flag rejects a value, if it does. This is checked here because clap panics if a default is invalid.
-    fn rejection(
-        &self,
-        arg: &Arg,
-        name: &str,
-        text: &str,
-        subcommands: &[String],
-    ) -> Option<String> {
+    fn rejection(&self, arg: &Arg, name: &str, text: &str) -> Option<String> {
         if !arg.get_action().takes_values() {
             return None;
         }
 
         let words = std::iter::once("proglog".to_owned())
-            .chain(subcommands.iter().cloned())
+            .chain(self.subcommands.iter().cloned())
             .chain([format!("--{name}={text}")]);
         let error = self.root.clone().try_get_matches_from(words).err()?;
         let Some(ContextValue::String(blamed)) = error.get(ContextKind::InvalidArg) else {
@@ -198,32 +186,29 @@ impl ConfigReader<'_> {
         }
     }
 
-    fn unknown(
-        &self,
-        command: &Command,
-        span: Range<usize>,
-        name: &str,
-        subcommands: &[String],
-    ) -> Failure {
+    fn unknown(&self, command: &Command, span: Range<usize>, name: &str) -> Failure {
         let keys: Vec<&str> = command.get_arguments().filter_map(key_of).collect();
         let tables: Vec<String> = command
             .get_subcommands()
             .filter(|subcommand| has_table(subcommand) && has_keys(subcommand))
             .map(|subcommand| format!("[{}]", subcommand.get_name()))
             .collect();
-        let message = format!("unknown key `{}`", dotted(subcommands, name));
+        let message = format!("unknown key `{}`", dotted(&self.subcommands, name));
         let known = [keys.join(", "), tables.join(", ")];
         let known: Vec<String> = known.into_iter().filter(|names| !names.is_empty()).collect();
         self.failure(span, &message).hint(format!("known here: {}", known.join("; ")))
     }
 
-    fn bad(&self, span: Range<usize>, name: &str, subcommands: &[String], reason: &str) -> Failure {
-        self.failure(span, &format!("bad value for `{}`: {reason}", dotted(subcommands, name)))
+    fn bad(&self, span: Range<usize>, name: &str, reason: &str) -> Failure {
+        self.failure(
+            span,
+            &format!("bad value for `{}`: {reason}", dotted(&self.subcommands, name)),
+        )
     }
 
     fn failure(&self, span: Range<usize>, message: &str) -> Failure {
         let line = self.line(&span);
-        let path = self.path.display().to_string();
+        let path = self.file.path.display().to_string();
         Failure::new(StableCode::Config, format!("{path}, line {line}: {message}"))
             .field("path", path)
             .field("line", line as u64)

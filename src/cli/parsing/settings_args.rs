@@ -47,6 +47,10 @@ pub(crate) struct SettingsArgs {
     /// Remove delete markers this long after they were compacted; or `unlimited`, or `default`
     #[arg(long, value_name = "DURATION", allow_negative_numbers = true, value_parser = lag)]
     retain_deletes: Option<Setting>,
+
+    /// Set by [`SettingsArgs::keep_only_given`]. From then on, only these flags are part of the change.
+    #[arg(skip)]
+    typed: Option<TypedFlags>,
 }
 
 /// `None` follows the writer's flag.
@@ -82,38 +86,24 @@ fn flag(text: &str) -> Result<Setting, String> {
 impl SettingsArgs {
     pub(crate) fn change(&self) -> SettingsChange {
         SettingsChange::from_fn(|key| {
-            let flag = match key {
-                SettingKey::RetainAge => self.retain_age,
-                SettingKey::RetainBytes => self.retain_bytes,
-                SettingKey::SegmentBytes => self.segment_bytes,
-                SettingKey::MaxRecordBytes => self.max_record_bytes,
-                SettingKey::Compact => self.compact,
-                SettingKey::Compress => self.compress,
-                SettingKey::CompactMinLag => self.compact_min_lag,
-                SettingKey::CompactMaxLag => self.compact_max_lag,
-                SettingKey::RetainDeletes => self.retain_deletes,
+            let (flag, setting) = match key {
+                SettingKey::RetainAge => ("--retain-age", self.retain_age),
+                SettingKey::RetainBytes => ("--retain-bytes", self.retain_bytes),
+                SettingKey::SegmentBytes => ("--segment-bytes", self.segment_bytes),
+                SettingKey::MaxRecordBytes => ("--max-record-bytes", self.max_record_bytes),
+                SettingKey::Compact => ("--compact", self.compact),
+                SettingKey::Compress => ("--compress", self.compress),
+                SettingKey::CompactMinLag => ("--compact-min-lag", self.compact_min_lag),
+                SettingKey::CompactMaxLag => ("--compact-max-lag", self.compact_max_lag),
+                SettingKey::RetainDeletes => ("--retain-deletes", self.retain_deletes),
             };
-            flag.map(|Setting(number)| number)
+            let counts = self.typed.as_ref().is_none_or(|typed| typed.has(flag));
+            if counts { setting.map(|Setting(number)| number) } else { None }
         })
     }
 
     /// Drops settings that come from a configuration file: they are a server's, and not meant to be stored.
     pub(crate) fn keep_only_given(&mut self, typed: &TypedFlags) {
-        for key in SettingKey::ALL {
-            let (flag, setting) = match key {
-                SettingKey::RetainAge => ("--retain-age", &mut self.retain_age),
-                SettingKey::RetainBytes => ("--retain-bytes", &mut self.retain_bytes),
-                SettingKey::SegmentBytes => ("--segment-bytes", &mut self.segment_bytes),
-                SettingKey::MaxRecordBytes => ("--max-record-bytes", &mut self.max_record_bytes),
-                SettingKey::Compact => ("--compact", &mut self.compact),
-                SettingKey::Compress => ("--compress", &mut self.compress),
-                SettingKey::CompactMinLag => ("--compact-min-lag", &mut self.compact_min_lag),
-                SettingKey::CompactMaxLag => ("--compact-max-lag", &mut self.compact_max_lag),
-                SettingKey::RetainDeletes => ("--retain-deletes", &mut self.retain_deletes),
-            };
-            if !typed.has(flag) {
-                *setting = None;
-            }
-        }
+        self.typed = Some(typed.clone());
     }
 }

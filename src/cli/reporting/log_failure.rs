@@ -198,7 +198,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
     let mut fields: Map<String, Value> =
         error.numbers().into_iter().map(|(name, number)| (name.into(), number.into())).collect();
 
-    let mut add = |name: &str, value: Value| fields.insert(name.into(), value);
+    let mut add = |name: &str, value: Value| drop(fields.insert(name.into(), value));
     match error {
         LogError::Corrupt(corruption) => {
             add("path", text(&corruption.path));
@@ -208,9 +208,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
             add("dir", text(dir));
             add("first", self::fields(&LogError::Corrupt((**first).clone())).into());
         }
-        LogError::Failed { cause } => {
-            add("cause", cause.code().into());
-        }
+        LogError::Failed { cause } => add("cause", cause.code().into()),
         LogError::MemberDamaged { path, reason } | LogError::OutcomesDamaged { path, reason } => {
             add("path", text(path));
             add("reason", (*reason).into());
@@ -221,9 +219,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
         | LogError::NodeDamaged { dir, .. }
         | LogError::NoSuchLog { dir }
         | LogError::NoSuchSegment { dir, .. }
-        | LogError::Replaced { dir, .. } => {
-            add("dir", text(dir));
-        }
+        | LogError::Replaced { dir, .. } => add("dir", text(dir)),
         LogError::DanglingLink { link, target } => {
             add("link", text(link));
             add("target", text(target));
@@ -231,9 +227,7 @@ fn fields(error: &LogError) -> Map<String, Value> {
         LogError::NotADirectory { path }
         | LogError::NewerFormat { path }
         | LogError::DiskFull { path, .. }
-        | LogError::Io { path, .. } => {
-            add("path", text(path));
-        }
+        | LogError::Io { path, .. } => add("path", text(path)),
         _ => {}
     }
     fields

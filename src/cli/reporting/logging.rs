@@ -15,7 +15,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use super::log_queue::Priority;
 use super::streams::StyledStderr;
-use super::traces::{self, SPANS, Traces, TracesSetup};
+use super::traces::{self, SPANS, Traces};
 use crate::text::printable::{Escaping, printable};
 
 /// The format of diagnostics.
@@ -70,7 +70,7 @@ impl Drop for ScreenGuard {
 ///
 /// The warnings of the target `muted` are printed only with `-v`.
 pub(crate) fn start(level: LevelFilter, format: LogFormat, muted: Option<&str>) -> Option<Traces> {
-    let TracesSetup { traces, warnings } = traces::start();
+    let (traces, warnings) = traces::start();
     let _ = subscriber(printed(level, muted), format, traces.as_ref()).try_init();
     for reason in warnings {
         tracing::warn!("{reason}");

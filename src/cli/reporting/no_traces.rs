@@ -9,14 +9,8 @@ pub(crate) const SPANS: &str = "proglog::spans";
 #[derive(Debug)]
 pub(crate) enum Traces {}
 
-#[derive(Debug, Default)]
-pub(crate) struct TracesSetup {
-    pub(crate) traces: Option<Traces>,
-    pub(crate) warnings: Vec<String>,
-}
-
-pub(crate) fn start() -> TracesSetup {
-    TracesSetup::default()
+pub(crate) fn start() -> (Option<Traces>, Vec<String>) {
+    (None, Vec::new())
 }
 
 impl Traces {

@@ -26,11 +26,8 @@ pub(crate) enum OutputFormat {
 pub(crate) fn is_reader_gone() -> bool {
     let stdout = io::stdout();
     let mut descriptors = [PollFd::new(&stdout, PollFlags::empty())];
-    let at_once = Timespec { tv_sec: 0, tv_nsec: 0 };
-    match poll(&mut descriptors, Some(&at_once)) {
-        Ok(_) => descriptors[0].revents().intersects(PollFlags::ERR | PollFlags::NVAL),
-        Err(_) => false,
-    }
+    poll(&mut descriptors, Some(&Timespec::default())).is_ok()
+        && descriptors[0].revents().intersects(PollFlags::ERR | PollFlags::NVAL)
 }
 
 /// Prints one document as one line.

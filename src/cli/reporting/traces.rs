@@ -18,28 +18,19 @@ use crate::telemetry::{HttpExport, retry_policy};
 
 pub(crate) use crate::telemetry::{SPANS, Traces};
 
-/// The export of traces, if it was started, and warnings about the variables.
-#[derive(Debug, Default)]
-pub(crate) struct TracesSetup {
-    pub(crate) traces: Option<Traces>,
-    /// A sentence for each variable that is wrong or has no effect.
-    pub(crate) warnings: Vec<String>,
-}
-
-/// Starts to export traces if the environment says where to.
-pub(crate) fn start() -> TracesSetup {
+/// Starts to export traces if the environment says where to. Also returns a warning for each variable that is wrong or
+/// has no effect.
+pub(crate) fn start() -> (Option<Traces>, Vec<String>) {
     let variables = Variables::of_process();
     let destination = match variables.destination() {
         Ok(Some(destination)) => destination,
-        Ok(None) => return TracesSetup::default(),
-        Err(reason) => {
-            return TracesSetup { traces: None, warnings: vec![without_traces(&reason)] };
-        }
+        Ok(None) => return (None, Vec::new()),
+        Err(reason) => return (None, vec![without_traces(&reason)]),
     };
     let mut warnings = variables.not_followed();
     let started = Traces::start_with(variables.service_name(), || exporter(&destination));
     let traces = started.inspect_err(|reason| warnings.push(without_traces(&reason.to_string())));
-    TracesSetup { traces: traces.ok(), warnings }
+    (traces.ok(), warnings)
 }
 
 fn without_traces(reason: &str) -> String {

@@ -1,6 +1,5 @@
 //! A gRPC client for subcommands, which aren't async: its calls block.
 
-use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,9 +7,8 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 
 use super::stop::{CHECK_INTERVAL, Stop};
-use crate::cli::reporting::failure::Failure;
+use crate::cli::reporting::failure::{Failure, failed};
 use crate::client::{Client, ClientConfig, ClientError, LogStatus, RetryConfig};
-use crate::error::StableCode;
 use crate::log::{GapList, LogEntry, LogError, LogName};
 use crate::text::offset_spec::OffsetSpec;
 use crate::text::read_range::{ReadBounds, ReadRange, SpanEnd, resolve};
@@ -36,10 +34,11 @@ impl BlockingClient {
     /// Connects, and requests the state of the log and its offsets at `times`. The inner result is the server's
     /// response, which may be a rejection.
     ///
-    /// While the server can't be reached, this first request is retried for `patience`. Zero reports a mistyped address
-    /// at once.
+    /// While the server can't be reached, this first request is retried for `retry_for`. Zero reports a mistyped
+    /// address at once.
     pub(crate) fn connect(
-        (address, log): (&str, &LogName),
+        address: &str,
+        log: &LogName,
         config: ClientConfig,
         retry_for: Duration,
         times: &[u64],
@@ -136,5 +135,5 @@ pub(crate) fn resolve_on_server(
 /// A runtime with one worker thread, which keeps the connection alive while the program waits for input.
 pub(crate) fn runtime() -> Result<Runtime, Failure> {
     let built = Builder::new_multi_thread().worker_threads(1).enable_all().build();
-    built.map_err(|error| Failure::new(StableCode::Io, format!("can't start the runtime: {error}")))
+    built.map_err(|error| failed("start the runtime", &error))
 }

@@ -13,7 +13,8 @@ use crate::log::LogReader;
 
 /// A regular file that a command reads or writes.
 pub(crate) struct UsedFile {
-    metadata: Metadata,
+    /// The device and the inode.
+    id: (u64, u64),
     /// A path that leads to it, maybe through links.
     path: PathBuf,
 }
@@ -21,23 +22,18 @@ pub(crate) struct UsedFile {
 impl UsedFile {
     pub(crate) fn at(path: &Path) -> Option<UsedFile> {
         let metadata = path.metadata().ok().filter(Metadata::is_file)?;
-        Some(UsedFile { metadata, path: path.to_owned() })
+        Some(UsedFile { id: (metadata.dev(), metadata.ino()), path: path.to_owned() })
     }
 
     pub(crate) fn behind(stream: impl AsFd) -> Option<UsedFile> {
         let file = File::from(stream.as_fd().try_clone_to_owned().ok()?);
         let metadata = file.metadata().ok().filter(Metadata::is_file)?;
         let path = format!("/proc/self/fd/{}", stream.as_fd().as_raw_fd()).into();
-        Some(UsedFile { metadata, path })
+        Some(UsedFile { id: (metadata.dev(), metadata.ino()), path })
     }
 
     pub(crate) fn is(&self, other: &UsedFile) -> bool {
-        self.id() == other.id()
-    }
-
-    /// The device and the inode.
-    fn id(&self) -> (u64, u64) {
-        (self.metadata.dev(), self.metadata.ino())
+        self.id == other.id
     }
 
     /// The file's path in any log that has a writer. A client doesn't know the directory of its server.
@@ -58,12 +54,12 @@ impl LogFiles {
         let of_logs = dirs.iter().map(AsRef::as_ref).flat_map(|dir: &Path| {
             paths(dir).filter(|path| is_of_segment(path)).chain(paths(&dir.join("raft")))
         });
-        LogFiles(of_logs.filter_map(|path| Some((UsedFile::at(&path)?.id(), path))).collect())
+        LogFiles(of_logs.filter_map(|path| Some((UsedFile::at(&path)?.id, path))).collect())
     }
 
     /// The path that a file has in one of the logs.
     pub(crate) fn find(&self, file: &UsedFile) -> Option<PathBuf> {
-        self.0.get(&file.id()).cloned()
+        self.0.get(&file.id).cloned()
     }
 }
 
