@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use bytesize::ByteSize;
 use serde::Serialize;
 
 use super::settings_json::{Settings, WaitingRetention};
 use super::time::display_time;
+use super::words::binary_bytes;
 use crate::log::{Cursor, CursorStatus, LogSummary, SizeLimitStatus};
 
 /// A log in a list.
@@ -87,8 +87,8 @@ impl From<SizeLimitStatus> for SizeLimit {
 
 impl fmt::Display for SizeLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [limit, counted, waiting] = [self.bytes, self.counted_bytes, self.waiting_bytes]
-            .map(|n_bytes| ByteSize(n_bytes).display().iec().to_string());
+        let [limit, counted, waiting] =
+            [self.bytes, self.counted_bytes, self.waiting_bytes].map(binary_bytes);
         write!(f, "{counted} of {limit} counted, {waiting} waiting")?;
         if self.old {
             write!(f, "; the limit is old, and keeps more until it is lowered")?;

@@ -30,7 +30,7 @@ pub(crate) const BASE64: GeneralPurpose = GeneralPurpose::new(
 /// # Errors
 /// A message that says what is wrong with the body, and where.
 pub(crate) fn produce_value(body: &[u8]) -> Result<Bytes, serde_json::Error> {
-    serde_json::from_slice(body).map(|request: ProduceRequest| request.value.into())
+    visit_object(body, ProduceVisitor)
 }
 
 /// Parses the offset out of `{"offset": N}`; 0 if there is none.
@@ -38,7 +38,13 @@ pub(crate) fn produce_value(body: &[u8]) -> Result<Bytes, serde_json::Error> {
 /// # Errors
 /// A message that says what is wrong with the body, and where.
 pub(crate) fn consume_offset(body: &[u8]) -> Result<u64, serde_json::Error> {
-    serde_json::from_slice(body).map(|request: ConsumeRequest| request.offset)
+    visit_object(body, ConsumeVisitor)
+}
+
+fn visit_object<'de, V: Visitor<'de>>(body: &'de [u8], visitor: V) -> serde_json::Result<V::Value> {
+    let mut json = serde_json::Deserializer::from_slice(body);
+    let value = json.deserialize_map(visitor)?;
+    json.end().map(|()| value)
 }
 
 /// The names of members that have a meaning.
@@ -84,60 +90,47 @@ impl<'de> Deserialize<'de> for Name {
     }
 }
 
-struct ConsumeRequest {
-    offset: u64,
-}
+struct ConsumeVisitor;
 
-impl<'de> Deserialize<'de> for ConsumeRequest {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct ObjectVisitor;
-        impl<'de> Visitor<'de> for ObjectVisitor {
-            type Value = ConsumeRequest;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object with an offset")
-            }
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut offset = 0;
-                while let Some(name) = map.next_key::<Name>()? {
-                    if name == Name::Offset {
-                        offset = map.next_value::<Option<u64>>()?.unwrap_or(offset);
-                    } else {
-                        map.next_value::<IgnoredAny>()?;
-                    }
-                }
-                Ok(ConsumeRequest { offset })
+impl<'de> Visitor<'de> for ConsumeVisitor {
+    type Value = u64;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object with an offset")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<u64, A::Error> {
+        let mut offset = 0;
+        while let Some(name) = map.next_key::<Name>()? {
+            if name == Name::Offset {
+                offset = map.next_value::<Option<u64>>()?.unwrap_or(offset);
+            } else {
+                map.next_value::<IgnoredAny>()?;
             }
         }
-        deserializer.deserialize_map(ObjectVisitor)
+        Ok(offset)
     }
 }
 
-struct ProduceRequest {
-    value: Vec<u8>,
-}
+struct ProduceVisitor;
 
-impl<'de> Deserialize<'de> for ProduceRequest {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct ObjectVisitor;
-        impl<'de> Visitor<'de> for ObjectVisitor {
-            type Value = ProduceRequest;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object with a record")
-            }
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {
-                let mut record = None;
-                while let Some(name) = map.next_key::<Name>()? {
-                    if name == Name::Record {
-                        map.next_value_seed(RecordSeed(&mut record))?;
-                    } else {
-                        map.next_value::<IgnoredAny>()?;
-                    }
-                }
-                let value = record.ok_or_else(|| A::Error::missing_field("record"))?;
-                Ok(ProduceRequest { value })
+impl<'de> Visitor<'de> for ProduceVisitor {
+    type Value = Bytes;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object with a record")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Bytes, A::Error> {
+        let mut record = None;
+        while let Some(name) = map.next_key::<Name>()? {
+            if name == Name::Record {
+                map.next_value_seed(RecordSeed(&mut record))?;
+            } else {
+                map.next_value::<IgnoredAny>()?;
             }
         }
-        deserializer.deserialize_map(ObjectVisitor)
+        record.map(Bytes::from).ok_or_else(|| A::Error::missing_field("record"))
     }
 }
 

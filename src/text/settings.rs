@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::time::parse_duration;
+use super::time::{exact_duration, parse_duration};
 use super::values::parse_bytes;
 use crate::log::LogSettings;
 
@@ -69,11 +69,9 @@ fn nothing_kept(text: &str) -> String {
 
 /// An age in milliseconds, in the largest unit that needs no rounding.
 pub(crate) fn age_text(age_ms: u64) -> String {
-    let units = [(86_400_000, "d"), (3_600_000, "h"), (60_000, "m"), (1000, "s")];
-    match units.into_iter().find(|(unit_ms, _)| age_ms.is_multiple_of(*unit_ms)) {
-        _ if age_ms >= LogSettings::DELETE_WITHOUT_LIMIT_MS => UNLIMITED.to_owned(),
-        _ if age_ms == 0 => "0s".to_owned(),
-        Some((unit_ms, unit)) => format!("{}{unit}", age_ms / unit_ms),
-        None => format!("{age_ms}ms"),
+    match age_ms {
+        0 => "0s".to_owned(),
+        LogSettings::DELETE_WITHOUT_LIMIT_MS.. => UNLIMITED.to_owned(),
+        _ => exact_duration(Duration::from_millis(age_ms)),
     }
 }

@@ -164,14 +164,8 @@ impl Template {
         out: &mut impl Write,
     ) -> io::Result<()> {
         for part in &self.parts {
-            part.write(
-                if matches!(part, TemplatePart::Key | TemplatePart::Value) {
-                    shown
-                } else {
-                    stored
-                },
-                out,
-            )?;
+            let is_shown = matches!(part, TemplatePart::Key | TemplatePart::Value);
+            part.write(if is_shown { shown } else { stored }, out)?;
         }
         if self.adds_delimiter { out.write_all(&[delimiter]) } else { Ok(()) }
     }

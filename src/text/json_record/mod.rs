@@ -14,6 +14,5 @@ mod print;
 mod tests;
 
 pub(crate) use document::{MAX_DOCUMENT_RECORDS, parse_document};
-pub(crate) use parse::is_application_json;
-pub(crate) use parse::{FromJson, parse};
+pub(crate) use parse::{FromJson, is_application_json, parse};
 pub(crate) use print::{write, write_object, write_of_partition};
