@@ -7,7 +7,6 @@ use jiff::{Timestamp, Zoned, civil::DateTime};
 
 use super::unix_time;
 
-/// A time written as a date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CalendarTime {
     At(Timestamp),

@@ -9,7 +9,6 @@ use super::template::Template;
 use crate::log::{LogName, Position, RecordRef};
 use crate::text::json_record;
 
-/// A format in which records are printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RecordFormat {
     /// The value, followed by a delimiter.

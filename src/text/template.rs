@@ -9,7 +9,6 @@ use jiff::tz::TimeZone;
 use crate::log::RecordRef;
 use crate::text::time::{format_in_zone, format_rfc3339, local_zone};
 
-/// A parsed template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Template {
     parts: Vec<TemplatePart>,
@@ -71,7 +70,6 @@ impl Template {
         }
     }
 
-    /// Whether the delimiter follows each record.
     pub(crate) const fn adds_delimiter(&self) -> bool {
         self.adds_delimiter
     }
@@ -145,7 +143,6 @@ impl Template {
         }
     }
 
-    /// Prints a record.
     pub(crate) fn write(
         &self,
         record: &RecordRef<'_>,

@@ -5,7 +5,6 @@
 //! times in microseconds from the first hour of 1970, and from some days up to the middle of February, look like
 //! times in seconds or milliseconds.
 
-/// The unit of a Unix time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unit {
     Seconds,

@@ -50,7 +50,6 @@ use crate::log::{LogEntry, LogName};
 
 pub(crate) use self::args::ReadArgs;
 
-/// Prints the requested records.
 pub(crate) fn run(
     mut args: ReadArgs,
     context: &Context,

@@ -185,7 +185,6 @@ impl Guess {
         root.clone().try_get_matches_from(self.to_words()).is_ok()
     }
 
-    /// The hint that suggests the command.
     pub(crate) fn hint(&self) -> String {
         self.remarks
             .iter()

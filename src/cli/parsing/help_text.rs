@@ -20,7 +20,6 @@ const MIN_COLUMNS: usize = 40;
 /// Width of commands in a manual page: 80 columns without the margins of `man`.
 const MAN_COLUMNS: usize = 72;
 
-/// A part of the notes.
 #[derive(Debug, PartialEq, Eq)]
 enum NotesPart {
     Gap,

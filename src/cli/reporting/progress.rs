@@ -20,7 +20,6 @@ pub(crate) fn of_bytes(context: &Context, what: &'static str, total: Option<u64>
     bar(context, what, total, template)
 }
 
-/// A progress bar that counts records.
 pub(crate) fn of_records(context: &Context, what: &'static str, total: u64) -> ProgressBar {
     bar(context, what, Some(total), RECORDS)
 }

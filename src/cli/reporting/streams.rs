@@ -31,7 +31,6 @@ static QUEUE: OnceLock<LogQueue> = OnceLock::new();
 #[derive(Debug)]
 pub(crate) struct BlockingStream<S>(S);
 
-/// Standard input.
 pub(crate) fn stdin() -> BlockingStream<Stdin> {
     BlockingStream(io::stdin())
 }

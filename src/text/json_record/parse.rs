@@ -254,7 +254,6 @@ impl<'de> Deserialize<'de> for HeaderList {
 
 // The `timestamp` of a record in JSON: a date, or a Unix time in any unit.
 
-/// The timestamp of a record.
 #[derive(Clone, Copy)]
 pub(super) enum Timestamp {
     /// A time in Unix microseconds.

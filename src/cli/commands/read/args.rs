@@ -409,7 +409,6 @@ fn tail(text: &str) -> Result<TailLength, String> {
 }
 
 impl RangeArgs {
-    /// Whether any of the flags is given.
     pub(super) const fn is_given(&self) -> bool {
         self.since.is_some() || self.until.is_some() || self.tail.is_some() || self.last.is_some()
     }

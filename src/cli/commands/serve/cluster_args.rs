@@ -170,7 +170,6 @@ impl ClusterArgs {
         Ok(())
     }
 
-    /// Whether this node is an initial voter.
     fn is_initial_voter(&self) -> bool {
         let is_listed =
             || self.initial_nodes.iter().any(|peer| Some(&peer.name) == self.node_name.as_ref());

@@ -87,7 +87,6 @@ impl Notifier {
         });
     }
 
-    /// Reports that files have been read again.
     pub(super) fn reloaded(&self) {
         if self.is_ready() {
             self.ready();
@@ -124,7 +123,6 @@ impl Notifier {
         }
     }
 
-    /// Reports that the server is stopping.
     pub(super) fn stopping(&self) {
         self.send(|| Ok("STOPPING=1\nSTATUS=stopping".into()));
     }

@@ -21,10 +21,8 @@ use crate::text::time::display_time;
 /// The width of the names at the left.
 const NAME_WIDTH: u16 = 12;
 
-/// The maximum height of a history.
 const MAX_HISTORY_ROWS: u16 = 6;
 
-/// The width of a disk's gauge.
 const GAUGE_WIDTH: u16 = 20;
 
 /// Styles, with or without colors.
@@ -98,7 +96,6 @@ impl Screen<'_, '_> {
         self.line(Line::default());
     }
 
-    /// Draws a name and its value.
     fn row(&mut self, name: &str, value: String) {
         let name = Span::styled(padded(name), self.palette.name());
         self.line(Line::from(vec![name, Span::raw(value)]));

@@ -5,7 +5,6 @@
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Buckets(Vec<Bucket>);
 
-/// One bucket.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Bucket {
     pub(super) upper_s: f64,

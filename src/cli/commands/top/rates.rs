@@ -26,7 +26,6 @@ pub(super) struct TopicRate {
     pub(super) append_records_per_s: f64,
 }
 
-/// Records and bytes per second.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Flow {
     pub(super) records_per_s: f64,

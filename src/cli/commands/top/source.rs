@@ -126,7 +126,6 @@ impl Interface {
 /// The time limit for one sample.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A server that is watched over gRPC.
 pub(super) struct GrpcSource {
     runtime: Runtime,
     client: Client,

@@ -160,7 +160,6 @@ impl LineParts {
         self.left_out.push(if is_secret { flag.to_owned() } else { text });
     }
 
-    /// The first name, if there is one.
     fn take_name(&mut self) -> Option<String> {
         (!self.names.is_empty()).then(|| self.names.remove(0))
     }

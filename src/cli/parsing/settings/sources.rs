@@ -31,7 +31,6 @@ pub(crate) struct ConfigurableFlag {
     pub(crate) source: SettingSource,
 }
 
-/// Where the value of a flag comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "source", rename_all = "snake_case")]
 pub(crate) enum SettingSource {
