@@ -327,7 +327,7 @@ pub(crate) fn parse_header(text: &[u8]) -> Result<Header, String> {
 
 #[cfg(test)]
 #[cfg(all(feature = "program", not(feature = "shuttle")))]
-mod scans;
+mod scan_tests;
 
 #[cfg(test)]
 mod tests {
