@@ -27,9 +27,6 @@ const BODY_SLACK_BYTES: u64 = 8 << 20;
 /// are.
 const MIN_BODY_BYTES: u64 = 32 << 20;
 
-/// The minimum default of [`ServerConfig::max_bodies_bytes`].
-const MIN_BODIES_BYTES: u64 = 64 << 20;
-
 /// The settings of a server. Each limit applies to each listener separately.
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
@@ -131,7 +128,6 @@ impl ServerConfig {
         let as_json =
             max_record_bytes.saturating_mul(MAX_ESCAPE_BYTES).saturating_add(BODY_SLACK_BYTES);
         let max_body_bytes = if as_json > MIN_BODY_BYTES { as_json } else { MIN_BODY_BYTES };
-        let two_bodies = max_body_bytes.saturating_mul(2);
 
         ServerConfig {
             protection: Protection { tls: None, guard: None },
@@ -155,11 +151,7 @@ impl ServerConfig {
             keep_alive_timeout: Duration::from_secs(20),
             grace: Duration::from_secs(10),
             max_body_bytes,
-            max_bodies_bytes: if two_bodies > MIN_BODIES_BYTES {
-                two_bodies
-            } else {
-                MIN_BODIES_BYTES
-            },
+            max_bodies_bytes: max_body_bytes.saturating_mul(2),
         }
     }
 }

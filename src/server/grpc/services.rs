@@ -45,9 +45,6 @@ pub(in crate::server) fn calls(
 ) -> Calls {
     let max_message_bytes = max_message_bytes(config.max_record_bytes);
     let limits = Arc::new(MessageLimits::new(config, max_message_bytes));
-    let timestamps = TimestampLimit::new(config);
-    let response_budget =
-        Arc::new(ResponseBudget::new(config.max_record_bytes, config.write_stall_timeout));
 
     let health = HealthService { logs: Arc::clone(&logs), shutdown: shutdown.clone() };
     let health = HealthServer::new(health)
@@ -63,7 +60,7 @@ pub(in crate::server) fn calls(
         filter_budget: FilterBudget::new(config),
         buffer_budget: ByteBudget::new(MAX_BUFFERS_BYTES),
         limits: Arc::clone(&limits),
-        timestamps,
+        timestamps: TimestampLimit::new(config),
         endpoint,
         shutdown,
     });
@@ -79,7 +76,7 @@ pub(in crate::server) fn calls(
         others: add_to(Routes::new(health).add_service(cluster)).prepare().into_axum_router(),
         admission,
         limits,
-        response_budget,
+        response_budget: Arc::new(ResponseBudget::new(config)),
         metrics: CallMetrics::by(metrics),
         rejections: Arc::new(RejectionLog::new(Protocol::Grpc.as_str())),
     }

@@ -116,10 +116,7 @@ fn app(parts: RouteParts<'_>) -> App {
         origins: Origins::new(config, address),
         rejections: RejectionLog::new(Protocol::Http.as_str()),
         timestamps: TimestampLimit::new(config),
-        response_budget: Arc::new(ResponseBudget::new(
-            config.max_record_bytes,
-            config.write_stall_timeout,
-        )),
+        response_budget: Arc::new(ResponseBudget::new(config)),
         filter_budget: FilterBudget::new(config),
         shutdown,
         metrics: Arc::clone(metrics),

@@ -138,10 +138,7 @@ impl Broker {
             session_budget: ByteBudget::new(config.max_bodies_bytes),
             decompressions: Arc::new(Semaphore::new(n_permits(2))),
             compressions: Arc::new(Semaphore::new(n_permits(1))),
-            response_budget: ResponseBudget::new(
-                config.max_record_bytes,
-                config.write_stall_timeout,
-            ),
+            response_budget: ResponseBudget::new(&config),
             fetched: metrics.requests.fetched.clone(),
             rejections: RejectionLog::new(PROTOCOL),
             started: Instant::now(),

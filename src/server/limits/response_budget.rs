@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::byte_budget::{ByteBudget, Reservation, attach};
 use super::permits::n_permits;
+use crate::server::ServerConfig;
 use crate::service::{ReadPermits, ServiceError};
 
 /// A response up to this size is sent even if there is no memory for it.
@@ -69,15 +70,14 @@ impl ResponseReservation {
 }
 
 impl ResponseBudget {
-    /// `max_wait` is how long a response waits for memory.
-    pub(crate) fn new(max_record_bytes: u64, max_wait: Duration) -> ResponseBudget {
+    pub(crate) fn new(config: &ServerConfig) -> ResponseBudget {
         // At least two responses with the largest record, in base64 and with the JSON around it.
-        let overflow_bytes = max_record_bytes.saturating_mul(4).max(MIN_OVERFLOW_BYTES);
+        let overflow_bytes = config.max_record_bytes.saturating_mul(4).max(MIN_OVERFLOW_BYTES);
         ResponseBudget {
             shared: ByteBudget::new(SHARED_BYTES),
             overflow: ByteBudget::new(overflow_bytes),
             readers: ReadPermits::new(n_permits(2)),
-            max_wait,
+            max_wait: config.write_stall_timeout,
         }
     }
 
@@ -189,7 +189,8 @@ mod tests {
     const RECORD_BYTES: usize = 4 << 20;
 
     fn budget() -> ResponseBudget {
-        ResponseBudget::new(RECORD_BYTES as u64, WAIT)
+        let config = ServerConfig::for_records_of(RECORD_BYTES as u64);
+        ResponseBudget::new(&ServerConfig { write_stall_timeout: WAIT, ..config })
     }
 
     /// Reads a response of `n_bytes`.

@@ -250,7 +250,7 @@ mod tests {
     use super::super::range_reader::ReadLimits;
     use super::*;
     use crate::log::{Log, LogConfig};
-    use crate::server::shutdown;
+    use crate::server::{ServerConfig, shutdown};
     use crate::testing::standalone::LocalLogSet;
 
     #[tokio::test]
@@ -274,7 +274,7 @@ mod tests {
             has_tags: false,
         };
         let (trigger, shutdown) = shutdown();
-        let budget = Arc::new(ResponseBudget::new(1, Duration::ZERO));
+        let budget = Arc::new(ResponseBudget::new(&ServerConfig::for_records_of(1)));
         let reader = RangeReader::new(&set.log(), limits);
         let mut events = std::pin::pin!(follow(
             EventSource::Log(reader, budget),
