@@ -37,14 +37,6 @@ pub(super) struct Caller {
 }
 
 impl Caller {
-    pub(super) const fn has_identity(&self) -> bool {
-        self.identity.is_some()
-    }
-
-    pub(super) const fn session(&self) -> Option<&Session> {
-        self.session.as_ref()
-    }
-
     /// Whether it has no credentials and names no log.
     pub(super) fn is_plain(&self) -> bool {
         self.identity.is_none() && self.log.is_default()
@@ -57,7 +49,8 @@ impl Caller {
 
     /// The caller, for the trace of its changes.
     pub(super) fn actor(&self, protocol: &'static str, address: Option<SocketAddr>) -> Actor {
-        Actor::new(protocol, address, self.name(), self.session().is_some_and(Session::is_stored))
+        let is_stored = self.session.as_ref().is_some_and(Session::is_stored);
+        Actor::new(protocol, address, self.name(), is_stored)
     }
 
     /// The name that the ids of its producers belong to. An anonymous producer has the same one as on a server without

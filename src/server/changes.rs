@@ -41,6 +41,7 @@ type LogCursorUpdate = (LogName, Option<LogId>, CursorUpdate);
 /// Makes changes for one caller.
 pub(super) struct Changes<'a> {
     pub(super) logs: &'a LogRegistry,
+    /// Handlers check a group's permission before they parse the rest of a request, so that a denial comes first.
     pub(super) caller: Caller,
     pub(super) actor: Actor,
 }
@@ -192,13 +193,9 @@ impl Changes<'_> {
         Ok(self.actor.record_reset(group, topic, options, reset).await?)
     }
 
-    /// Handlers ask this before they parse the rest of a request, so that a denial comes before any other error.
-    pub(super) fn require_group(&self, group: &str, need: Need) -> Changed<()> {
-        Ok(self.caller.require_group(group, need)?)
-    }
-
+    /// Handlers ask this before they report a malformed request, so that a denial comes before any other error.
     pub(super) fn require_reset(&self, group: &str, topic: &LogName) -> Changed<()> {
-        self.require_group(group, Need::UseGroup)?;
+        self.caller.require_group(group, Need::UseGroup)?;
         Ok(self.caller.require(topic, Need::Read)?)
     }
 
@@ -277,11 +274,8 @@ impl Changes<'_> {
             catalog.is_group_offset(log, &update.name)
                 && cursor.is_none_or(|cursor| cursor.is_group)
         };
-        Ok(updates
-            .iter()
-            .zip(allowed)
-            .map(|(update, is_allowed)| is_allowed && is_of_group(update))
-            .collect())
+        let checked = updates.iter().zip(allowed);
+        Ok(checked.map(|(update, is_allowed)| is_allowed && is_of_group(update)).collect())
     }
 
     /// Checks the group's permission for each of these cursors that is a group's offset.

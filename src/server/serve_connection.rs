@@ -185,7 +185,7 @@ async fn grpc<S: AsyncRead + AsyncWrite + Acknowledge + Send + Unpin + 'static>(
     calls: Arc<Calls>,
     ConnectionContext { slots, config, shutdown }: ConnectionContext,
 ) {
-    let open_calls = slots.requests.clone();
+    let open_calls = &slots.requests;
     let call_counter = open_calls.clone();
     let long_calls = LongCalls::new(config.max_concurrent_streams);
     let client = grpc::GrpcClientInfo {

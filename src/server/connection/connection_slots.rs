@@ -71,11 +71,10 @@ impl ConnectionSlots {
     pub(crate) fn new(n_slots: usize, max_queued: usize) -> Arc<ConnectionSlots> {
         let state =
             SlotState { n_free: n_slots, queue: VecDeque::new(), n_ending: 0, demand_since: None };
-        let (demand, _) = watch::channel(false);
         Arc::new(ConnectionSlots {
             state: Mutex::new(state),
             max_queued,
-            demand,
+            demand: watch::Sender::new(false),
             has_demand: false.into(),
         })
     }

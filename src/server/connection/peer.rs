@@ -12,6 +12,7 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
+use super::send_queue::TcpTransport;
 use crate::platform::has_hung_up;
 
 /// A TCP stream. It is closed when this and all its [`Peer`]s are dropped.
@@ -30,8 +31,10 @@ impl PeerStream {
     pub(crate) fn peer(&self) -> Peer {
         Peer(Arc::clone(&self.0))
     }
+}
 
-    pub(crate) fn socket(&self) -> &TcpStream {
+impl TcpTransport for PeerStream {
+    fn socket(&self) -> &TcpStream {
         &self.0
     }
 }

@@ -8,18 +8,11 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
-use super::peer::PeerStream;
 use crate::platform;
 
 /// A stream that runs over a TCP socket.
 pub(crate) trait TcpTransport {
     fn socket(&self) -> &TcpStream;
-}
-
-impl TcpTransport for PeerStream {
-    fn socket(&self) -> &TcpStream {
-        PeerStream::socket(self)
-    }
 }
 
 impl TcpTransport for TcpStream {

@@ -194,7 +194,7 @@ impl Calls {
                 .boxed()
         };
 
-        let caller = caller.has_identity().then(|| Box::new(caller));
+        let caller = caller.identity.is_some().then(|| Box::new(caller));
         (responding, Admitted { deadline, caller, response_memory, _memory: Some(memory) })
     }
 

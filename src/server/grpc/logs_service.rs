@@ -37,7 +37,7 @@ impl LogService {
     }
 
     fn changes<T>(&self, request: &Request<T>) -> Changes<'_> {
-        target::changes(&self.logs, request)
+        Changes { logs: &self.logs, caller: target::caller(request), actor: target::actor(request) }
     }
 }
 
@@ -415,7 +415,7 @@ impl v1::logs_server::Logs for LogService {
         let changes = self.changes(&request);
         let v1::ResetGroupOffsetsRequest { group, topic, to, dry_run, force, partition } =
             request.into_inner();
-        changes.require_group(&group, Need::UseGroup)?;
+        changes.caller.require_group(&group, Need::UseGroup)?;
         let topic = self.admission.log_name(&topic)?;
         let to = match to {
             Some(To::Start(true)) => ResetTo::Start,
@@ -439,7 +439,7 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::DeleteGroupResponse> {
         let changes = self.changes(&request);
         let v1::DeleteGroupOffsetsRequest { group, topic, force } = request.into_inner();
-        changes.require_group(&group, Need::DeleteGroup)?;
+        changes.caller.require_group(&group, Need::DeleteGroup)?;
         let topic = self.admission.log_name(&topic)?;
         changes.delete_group_offsets(&group, &topic, force).await?;
         Ok(Response::new(v1::DeleteGroupResponse {}))

@@ -16,7 +16,7 @@ use hyper::body::{Frame, SizeHint};
 use tokio::time::{Sleep, sleep};
 use tonic::Status;
 
-use super::status::{of_denial, status, too_long, too_many_messages, too_slow};
+use super::status::{of_denial, too_long, too_many_messages, too_slow};
 use crate::locks::Mutex;
 use crate::server::ServerConfig;
 use crate::server::admission::RequiredAccess;
@@ -44,7 +44,7 @@ pub(super) struct MessageLimits {
     /// The longest message. tonic rejects a longer one as soon as it has read the prefix.
     max_bytes: usize,
     time: Duration,
-    budget: ByteBudget,
+    pub(super) budget: ByteBudget,
 }
 
 impl MessageLimits {
@@ -79,10 +79,6 @@ impl MessageLimits {
         (request.map(limited), memory)
     }
 
-    pub(super) const fn budget(&self) -> &ByteBudget {
-        &self.budget
-    }
-
     /// Waits until the log accepts a batch. If that takes a wait, for its queue or for a look at its newest record,
     /// `n_bytes` of memory are reserved meanwhile; from then on the batch counts in the log's own budget.
     ///
@@ -105,15 +101,7 @@ impl MessageLimits {
 }
 
 /// The memory that the messages of one call have reserved.
-#[derive(Debug, Default)]
-pub(super) struct MessageMemory(Mutex<Reservation>);
-
-impl MessageMemory {
-    fn resize(&self, n_bytes: usize, budget: &ByteBudget) -> Result<(), Status> {
-        let mut reservation = self.0.lock();
-        budget.resize(&mut reservation, n_bytes).map_err(|error| status(&error))
-    }
-}
+pub(super) type MessageMemory = Mutex<Reservation>;
 
 /// How much of the current message has arrived.
 #[derive(Clone, Copy, Debug)]
@@ -186,7 +174,7 @@ impl<B> LimitedBody<B> {
         // The length of a compressed message doesn't tell its length after decompression, so this assumes the longest.
         // tonic decompresses one message at a time.
         let decompressed = if has_compressed { self.limits.max_bytes } else { 0 };
-        self.memory.resize(n_bytes + decompressed, &self.limits.budget)
+        Ok(self.limits.budget.resize(&mut self.memory.lock(), n_bytes + decompressed)?)
     }
 
     /// Continues with the rest of a message, or with what follows it if there is no rest.

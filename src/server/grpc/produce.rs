@@ -100,6 +100,6 @@ async fn append(
     tokio::select! {
         biased;
         result = &mut pending => result,
-        () = batches.gather(target.limits.budget()) => pending.await,
+        () = batches.gather(&target.limits.budget) => pending.await,
     }
 }

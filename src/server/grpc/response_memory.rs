@@ -12,7 +12,7 @@ use hyper::body::Frame;
 use tonic::{Request, Status};
 
 use super::status::status;
-use crate::locks::{Mutex, MutexGuard};
+use crate::locks::Mutex;
 use crate::server::limits::response_budget::{OverflowLimit, ResponseBudget, ResponseReservation};
 use crate::service::ServiceError;
 
@@ -59,7 +59,7 @@ impl ResponseMemory {
         n_bytes: impl Fn(&T) -> usize,
     ) -> Result<T, ServiceError> {
         let (found, reservation) = self.0.budget.read(Some(&self.0.limit), read, n_bytes).await?;
-        let mut reserved = self.reserved();
+        let mut reserved = self.0.reserved.lock();
         let reserved = reserved.get_or_insert_default();
         if !reservation.is_empty() {
             reserved.push(reservation);
@@ -76,7 +76,7 @@ impl ResponseMemory {
     }
 
     fn count(&self, bytes: Bytes) -> Result<Bytes, ServiceError> {
-        Ok(match &mut *self.reserved() {
+        Ok(match &mut *self.0.reserved.lock() {
             Some(reserved) => reserved.drain(..).fold(bytes, |bytes, next| next.attach_to(bytes)),
             None => self.0.budget.try_reserve(Some(&self.0.limit), bytes.len())?.attach_to(bytes),
         })
@@ -89,10 +89,6 @@ impl ResponseMemory {
         // Without a status, the client still sees that the call has failed.
         let _ = status(error).add_header(&mut trailers);
         Frame::trailers(trailers)
-    }
-
-    fn reserved(&self) -> MutexGuard<'_, Option<Vec<ResponseReservation>>> {
-        self.0.reserved.lock()
     }
 }
 

@@ -8,7 +8,6 @@ use crate::error::StableCode;
 use crate::log::{LogError, LogId, LogName, ProducerError};
 use crate::server::admission::Admission;
 use crate::server::caller::Caller;
-use crate::server::changes::Changes;
 use crate::server::rejection_log::ClientAddress;
 use crate::service::audit::Actor;
 use crate::service::{LogHandle, LogRegistry, Offset, Producer};
@@ -30,10 +29,6 @@ pub(super) fn caller<T>(request: &Request<T>) -> Caller {
 pub(super) fn actor<T>(request: &Request<T>) -> Actor {
     let address = request.extensions().get::<ClientAddress>().map(|address| address.0);
     caller(request).actor("grpc", address)
-}
-
-pub(super) fn changes<'a, T>(logs: &'a LogRegistry, request: &Request<T>) -> Changes<'a> {
-    Changes { logs, caller: caller(request), actor: actor(request) }
 }
 
 /// The name of the log in the metadata.

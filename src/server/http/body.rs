@@ -21,7 +21,8 @@ use crate::server::limits::permits::n_permits;
 /// The limits, and the memory that all bodies share.
 #[derive(Clone, Debug)]
 pub(super) struct BodyLimits {
-    max_bytes: u64,
+    /// The longest body, compressed or not.
+    pub(super) max_bytes: u64,
     time: Duration,
     budget: ByteBudget,
     /// One permit for each processor.
@@ -84,11 +85,6 @@ impl BodyLimits {
             return collected;
         }
         Box::pin(timeout(self.time, collected)).await.unwrap_or(Err(RequestError::BodyTooSlow))
-    }
-
-    /// The longest body, compressed or not.
-    pub(super) const fn max_bytes(&self) -> u64 {
-        self.max_bytes
     }
 
     /// Drains the body of a rejected request, then returns `error`.

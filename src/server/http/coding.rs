@@ -116,7 +116,7 @@ impl Coding {
             Coding::Identity => self.read(bytes, body, limits),
             Coding::Gzip => self.read(MultiGzDecoder::new(bytes), body, limits),
             Coding::Deflate => self.read(Inflate::new(bytes), body, limits),
-            Coding::Zstd => self.read(Zstd::new(bytes, limits.max_bytes()), body, limits),
+            Coding::Zstd => self.read(Zstd::new(bytes, limits.max_bytes), body, limits),
         }
     }
 
@@ -135,8 +135,8 @@ impl Coding {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 Err(error) => return Err(self.broken(&error)),
             };
-            if (bytes.len() + n_bytes) as u64 > limits.max_bytes() {
-                return Err(RequestError::BodyTooLarge { max: limits.max_bytes() });
+            if (bytes.len() + n_bytes) as u64 > limits.max_bytes {
+                return Err(RequestError::BodyTooLarge { max: limits.max_bytes });
             }
             limits.reserve(&mut held, n_bytes)?;
             bytes.extend_from_slice(&step[..n_bytes]);

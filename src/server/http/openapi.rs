@@ -3,7 +3,6 @@
 
 use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
-use bytes::Bytes;
 use hyper::header::CONTENT_TYPE;
 use utoipa::OpenApi;
 
@@ -73,9 +72,4 @@ pub(super) struct Document;
 pub(super) async fn openapi(context: Context, request: Request) -> Result<Response, Problem> {
     Query::of(&request, &[])?;
     Ok(([(CONTENT_TYPE, JSON)], context.app.openapi.clone()).into_response())
-}
-
-/// Serializes the document.
-pub(super) fn document(api: &utoipa::openapi::OpenApi) -> Bytes {
-    serde_json::to_vec(api).unwrap_or_default().into()
 }

@@ -150,10 +150,10 @@ impl Router {
 
         match admit(&self.app, operation.access, &request, client) {
             Ok(context) => {
-                let caller = context.caller.has_identity().then(|| context.caller.clone());
+                let caller = context.caller.identity.is_some().then(|| context.caller.clone());
                 // Only reads may wait for long. The caller of a change has to learn its outcome.
                 let is_read = request.method() == Method::GET;
-                let session = context.caller.session().filter(|_| is_read).cloned();
+                let session = if is_read { context.caller.session.clone() } else { None };
                 let responding = (operation.handler)(context, request);
                 match session {
                     Some(session) => (unless_revoked(responding, session).boxed(), caller),
@@ -165,11 +165,8 @@ impl Router {
                     problem.offer_basic();
                 }
                 let app = Arc::clone(&self.app);
-                (
-                    async move { app.bodies.reject(request, problem).await.into_response() }
-                        .boxed(),
-                    None,
-                )
+                let rejected = async move { app.bodies.reject(request, problem).await };
+                (rejected.map(IntoResponse::into_response).boxed(), None)
             }
         }
     }

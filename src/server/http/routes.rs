@@ -53,7 +53,8 @@ pub(in crate::server) fn router(
     }
     let mut api = openapi::Document::openapi();
     resources.iter().for_each(|resource| api.paths.merge(resource.documented.clone()));
-    let app = App { addresses, has_console, openapi: openapi::document(&api), ..app };
+    let document = serde_json::to_vec(&api).unwrap_or_default();
+    let app = App { addresses, has_console, openapi: document.into(), ..app };
     assemble(app, &resources, (boxed(path::redirect_or_reject), RequiredAccess::Known), metrics)
 }
 

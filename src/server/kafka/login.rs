@@ -115,7 +115,7 @@ impl<'a> Login<'a> {
     }
 
     fn session(&self) -> Option<&Session> {
-        self.caller.as_ref()?.session()
+        self.caller.as_ref()?.session.as_ref()
     }
 
     /// Whether the client has logged in, and its session has ended.

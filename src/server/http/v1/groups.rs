@@ -135,7 +135,7 @@ pub(super) async fn reset_group(context: Context, request: Request) -> Result<Re
     let body = json_body::read(&context, request, &[]).await;
     let name = name?;
     let changes = context.changes();
-    changes.require_group(&name, Need::UseGroup)?;
+    changes.caller.require_group(&name, Need::UseGroup)?;
     let ResetGroup { topic, to, partition, dry_run, force } =
         json_body::parse(&body?.0, RESET_BODY)?;
     let to = reset_to(&OffsetSpec::parse(&to), &to)
@@ -171,7 +171,7 @@ pub(super) async fn delete_group(
 ) -> Result<StatusCode, Problem> {
     let name = group_name(&request)?;
     let changes = context.changes();
-    changes.require_group(&name, Need::DeleteGroup)?;
+    changes.caller.require_group(&name, Need::DeleteGroup)?;
     let query = Query::of(&request, &["topic", "force"])?;
     let force = query.get("force", truth)?.unwrap_or_default();
     match query.get("topic", |topic| Ok(topic.to_owned()))? {

@@ -25,7 +25,7 @@ pub(super) async fn change(
 
     // That wait may have brought in the caller's own revocation, which this change could undo for good.
     call.check_cluster(Need::ChangeAccess)?;
-    if call.caller.session().is_some_and(|session| session.check().is_err()) {
+    if call.caller.session.as_ref().is_some_and(|session| session.check().is_err()) {
         return Err(code::CLUSTER_AUTHORIZATION_FAILED.because("the caller's login has ended"));
     }
 
