@@ -187,11 +187,8 @@ impl Calls {
             }
             methods.call(request)
         } else {
-            self.others
-                .clone()
-                .call(request)
-                .map_ok(|response| response.map(tonic::body::Body::new))
-                .boxed()
+            let responding = self.others.clone().call(request);
+            responding.map_ok(|response| response.map(tonic::body::Body::new)).boxed()
         };
 
         let caller = caller.identity.is_some().then(|| Box::new(caller));
@@ -306,21 +303,15 @@ const MAX_DIGITS: usize = 8;
 pub(super) struct Deadline(Option<Pin<Box<Sleep>>>);
 
 impl Deadline {
-    /// Reads the deadline from the header of a call.
-    ///
-    /// # Errors
-    /// The header is malformed.
+    /// Reads the deadline from the header of a call, and fails if that is malformed.
     pub(super) fn of(headers: &HeaderMap) -> Result<Deadline, Status> {
         let Some(timeout) = headers.get(const { HeaderName::from_static(TIMEOUT) }) else {
             return Ok(Deadline(None));
         };
         let time = timeout.to_str().ok().and_then(parse).ok_or_else(|| {
             let message = format!("the header `{TIMEOUT}` is not a valid time: {timeout:?}");
-            with_code(
-                &StableCode::BadTimeout,
-                &message,
-                "use up to 8 digits and H, M, S, m, u or n, as in `10S`",
-            )
+            let hint = "use up to 8 digits and H, M, S, m, u or n, as in `10S`";
+            with_code(&StableCode::BadTimeout, &message, hint)
         })?;
         Ok(Deadline(Some(Box::pin(sleep(time)))))
     }
@@ -400,9 +391,7 @@ impl HttpBody for DeadlineBody {
     }
 }
 
-// Rejects calls before their messages are decoded.
-
-/// How much of a request is read before the response, and for how long. That is enough for one message.
+/// How much of a rejected request is read before the response, and for how long. That is enough for one message.
 const MAX_DISCARDED_BYTES: usize = 64 << 10;
 const MAX_WAIT: Duration = Duration::from_millis(100);
 

@@ -1,22 +1,16 @@
 //! The methods of `log.v1.Cluster`.
 
-use std::sync::Arc;
-
 use tonic::{Request, Response, Status};
 
+use super::log_service::LogService;
 use super::status::{status, with_code};
 use crate::error::StableCode;
-use crate::service::{ClusterChange, LogRegistry};
+use crate::service::ClusterChange;
 use crate::wire::v1;
 use crate::wire::v1::cluster_server::Cluster;
 
-/// Implements the methods, over a log.
-pub(super) struct ClusterService {
-    pub(super) logs: Arc<LogRegistry>,
-}
-
 #[tonic::async_trait]
-impl Cluster for ClusterService {
+impl Cluster for LogService {
     async fn get_cluster(
         &self,
         _: Request<v1::GetClusterRequest>,
@@ -37,11 +31,8 @@ impl Cluster for ClusterService {
     ) -> Result<Response<v1::ChangeClusterResponse>, Status> {
         let change = request.into_inner().change.map(ClusterChange::from);
         let change = change.ok_or_else(|| {
-            with_code(
-                &StableCode::MissingChange,
-                "the request has no change",
-                "set one of its fields",
-            )
+            let hint = "set one of its fields";
+            with_code(&StableCode::MissingChange, "the request has no change", hint)
         })?;
         let log = self.logs.default_log()?;
         // Clients fail over to another node after this status.

@@ -8,7 +8,7 @@ use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
 use tonic::Status;
 
 use super::response_memory::ResponseMemory;
@@ -83,17 +83,7 @@ pub(super) fn one_by_one(source: LogSource, from: Offset) -> Records<v1::Consume
         max_bytes: CHUNK_BYTES,
         skips_corrupt: false,
     };
-    let reader = ChunkReader {
-        source,
-        next: from,
-        limits,
-        follows: true,
-        sends_frames: false,
-        filter: None,
-        _filter_memory: Reservation::default(),
-        buffer_memory: Reservation::default(),
-        has_sent: false,
-    };
+    let reader = ChunkReader::following(source, from, limits);
     let message =
         |record: crate::service::Record| v1::ConsumeResponse { record: Some(record.into()) };
     Box::pin(reader.into_chunks().flat_map(move |chunk| match chunk {
@@ -118,9 +108,8 @@ pub(super) async fn in_batches(
     let info = source.log.latest_info().await?;
     let at = Offset(request.offset);
     if at < info.lowest || at > source.log.append_offset() {
-        return Err(
-            LogError::OutOfRange { offset: at, lowest: info.lowest, next: info.next }.into()
-        );
+        let error = LogError::OutOfRange { offset: at, lowest: info.lowest, next: info.next };
+        return Err(error.into());
     }
 
     let end_now = (!request.follow).then_some(info.next);
@@ -131,15 +120,11 @@ pub(super) async fn in_batches(
         skips_corrupt: request.skip_corrupt,
     };
     let reader = ChunkReader {
-        source,
-        next: at,
-        limits,
         follows: request.follow,
         sends_frames: request.accepts_frames && !request.follow && filter.is_none(),
         filter: filter.map(Arc::new),
         _filter_memory: filter_memory,
-        buffer_memory: Reservation::default(),
-        has_sent: false,
+        ..ChunkReader::following(source, at, limits)
     };
 
     let message = |MessageContent { chunk, frames }| v1::ConsumeBatchResponse {
@@ -148,11 +133,7 @@ pub(super) async fn in_batches(
         records: chunk.records.into_iter().map(v1::Record::from).collect(),
         missing: chunk.missing.into_iter().map(v1::Missing::from).collect(),
     };
-    let messages = reader.into_chunks().map(move |content| match content {
-        Ok(content) => Ok(message(content)),
-        Err(error) => Err(status(&error)),
-    });
-    Ok(Box::pin(messages))
+    Ok(Box::pin(reader.into_chunks().map_ok(message).map_err(Status::from)))
 }
 
 /// Checks the filter of a request; `None` if it has no condition.
@@ -217,6 +198,21 @@ async fn after_flush<T>(future: impl Future<Output = T>) -> T {
 }
 
 impl ChunkReader {
+    /// A tailing reader without a filter.
+    fn following(source: LogSource, from: Offset, limits: ScanLimits) -> ChunkReader {
+        ChunkReader {
+            source,
+            next: from,
+            limits,
+            follows: true,
+            sends_frames: false,
+            filter: None,
+            _filter_memory: Reservation::default(),
+            buffer_memory: Reservation::default(),
+            has_sent: false,
+        }
+    }
+
     /// Streams chunks up to the end of the range, or to the first error.
     fn into_chunks(self) -> impl Stream<Item = Result<MessageContent, ServiceError>> + Send {
         stream::unfold(Some(self), async |reader| {

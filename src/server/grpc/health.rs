@@ -18,6 +18,7 @@ use crate::wire::v1::log_server::LogServer;
 use crate::wire::v1::logs_server::LogsServer;
 
 /// Implements the health service for one log.
+#[derive(Clone)]
 pub(super) struct HealthService {
     pub(super) logs: Arc<LogRegistry>,
     pub(super) shutdown: Shutdown,
@@ -29,11 +30,36 @@ impl HealthService {
         let is_known = service.is_empty()
             || [LogServer::<()>::NAME, LogsServer::<()>::NAME].contains(&service);
         let is_ready = !self.shutdown.is_requested() && self.logs.unready().is_none();
-        is_known.then_some(if is_ready {
-            ServingStatus::Serving
-        } else {
-            ServingStatus::NotServing
-        })
+        let status = if is_ready { ServingStatus::Serving } else { ServingStatus::NotServing };
+        is_known.then_some(status)
+    }
+
+    /// Waits for the next change of the status. `None` once the client knows that the server stops.
+    async fn status_after(&mut self, last_sent: ServingStatus) -> Option<ServingStatus> {
+        let logs = &self.logs;
+        let readiness = |is_ready| async move {
+            logs.opened().await.backend.wait_for_readiness(is_ready).await
+        };
+        match last_sent {
+            ServingStatus::Serving => {
+                tokio::select! {
+                    () = self.shutdown.requested() => {}
+                    () = readiness(false) => {}
+                }
+                Some(ServingStatus::NotServing)
+            }
+            ServingStatus::NotServing if !self.shutdown.is_requested() => {
+                tokio::select! {
+                    () = self.shutdown.requested() => None,
+                    () = readiness(true) => Some(ServingStatus::Serving),
+                }
+            }
+            // The service is unknown, and stays so.
+            _ => {
+                self.shutdown.requested().await;
+                None
+            }
+        }
     }
 }
 
@@ -62,58 +88,14 @@ impl Health for HealthService {
         let long = LongCall::of(&request)?;
         let now = self.status_of(&request.into_inner().service);
         let first = now.unwrap_or(ServingStatus::ServiceUnknown);
-        let watch = StatusWatch {
-            logs: Arc::clone(&self.logs),
-            shutdown: self.shutdown.clone(),
-            last_sent: first,
-        };
-        let changes = stream::unfold(Some(watch), |watch| async move {
-            let mut watch = watch?;
-            match watch.next().await {
-                Some(status) => Some((Ok(response(status)), Some(watch))),
+        let changes = stream::unfold(Some((self.clone(), first)), |watch| async move {
+            let (mut service, last_sent) = watch?;
+            match service.status_after(last_sent).await {
+                Some(status) => Some((Ok(response(status)), Some((service, status)))),
                 None => Some((Err(status(&ServiceError::closed())), None)),
             }
         });
         let statuses = stream::iter([Ok(response(first))]).chain(changes);
         Ok(Response::new(Box::pin(long.track(statuses))))
-    }
-}
-
-/// One client that watches the status.
-struct StatusWatch {
-    logs: Arc<LogRegistry>,
-    shutdown: Shutdown,
-    last_sent: ServingStatus,
-}
-
-impl StatusWatch {
-    /// Waits for the next change of the status. `None` once the client knows that the server stops.
-    async fn next(&mut self) -> Option<ServingStatus> {
-        let logs = &self.logs;
-        let readiness = |is_ready| async move {
-            logs.opened().await.backend.wait_for_readiness(is_ready).await
-        };
-        let next = match self.last_sent {
-            ServingStatus::Serving => {
-                tokio::select! {
-                    () = self.shutdown.requested() => {}
-                    () = readiness(false) => {}
-                }
-                ServingStatus::NotServing
-            }
-            ServingStatus::NotServing if !self.shutdown.is_requested() => {
-                tokio::select! {
-                    () = self.shutdown.requested() => return None,
-                    () = readiness(true) => ServingStatus::Serving,
-                }
-            }
-            // The service is unknown, and stays so.
-            _ => {
-                self.shutdown.requested().await;
-                return None;
-            }
-        };
-        self.last_sent = next;
-        Some(next)
     }
 }

@@ -218,11 +218,8 @@ impl v1::log_server::Log for LogService {
         if times.len() > MAX_TIMES {
             let message =
                 format!("the request has {} times, over the limit of {MAX_TIMES}", times.len());
-            return Err(with_code(
-                &StableCode::TooManyTimes,
-                &message,
-                "ask about fewer at a time",
-            ));
+            let hint = "ask about fewer at a time";
+            return Err(with_code(&StableCode::TooManyTimes, &message, hint));
         }
         if !is_unconfirmed {
             log.latest_info().await?;

@@ -9,7 +9,6 @@ use tonic_reflection::server::Builder;
 
 use super::call::Calls;
 use super::call_metrics::CallMetrics;
-use super::cluster_service::ClusterService;
 use super::consume::MAX_BUFFERS_BYTES;
 use super::health::HealthService;
 use super::log_service::LogService;
@@ -50,9 +49,6 @@ pub(in crate::server) fn calls(
     let health = HealthServer::new(health)
         .max_decoding_message_size(MAX_UNRESERVED_BYTES)
         .accept_compressed(Gzip);
-    let cluster = ClusterServer::new(ClusterService { logs: Arc::clone(&logs) })
-        .max_decoding_message_size(MAX_UNRESERVED_BYTES)
-        .accept_compressed(Gzip);
     let admission = Admission::by(config.protection.guard.clone());
     let service = Arc::new(LogService {
         logs: Arc::clone(&logs),
@@ -64,6 +60,10 @@ pub(in crate::server) fn calls(
         endpoint,
         shutdown,
     });
+    let cluster = ClusterServer::from_arc(Arc::clone(&service))
+        .max_decoding_message_size(MAX_UNRESERVED_BYTES)
+        .accept_compressed(Gzip);
+    let others = add_reflection(Routes::new(health).add_service(cluster));
 
     Calls {
         logs,
@@ -73,7 +73,7 @@ pub(in crate::server) fn calls(
         named_methods: LogsServer::from_arc(service)
             .max_decoding_message_size(max_message_bytes)
             .accept_compressed(Gzip),
-        others: add_to(Routes::new(health).add_service(cluster)).prepare().into_axum_router(),
+        others: others.prepare().into_axum_router(),
         admission,
         limits,
         response_budget: Arc::new(ResponseBudget::new(config)),
@@ -87,10 +87,9 @@ fn max_message_bytes(max_record_bytes: u64) -> usize {
     usize::try_from(bytes).unwrap_or(usize::MAX)
 }
 
-// Reflection, which describes the services to clients that lack the `.proto` file.
-
-/// Adds both versions of the service: grpcurl and buf use v1, Python's client v1alpha.
-pub(super) fn add_to(routes: Routes) -> Routes {
+/// Adds reflection, which describes the services to clients that lack the `.proto` file. It has two versions: grpcurl
+/// and buf use v1, Python's client v1alpha.
+fn add_reflection(routes: Routes) -> Routes {
     let configured = || {
         Builder::configure()
             .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)

@@ -52,13 +52,8 @@ pub(super) fn log_name(admission: &Admission, name: &str) -> Result<LogName, Sta
 }
 
 pub(super) fn log_id(id: &str) -> Result<Option<LogId>, Status> {
-    let bad = || {
-        with_code(
-            &StableCode::BadLogName,
-            "the id of a log has 16 hex digits",
-            "take it from GetLog or ListLogs",
-        )
-    };
+    let hint = "take it from GetLog or ListLogs";
+    let bad = || with_code(&StableCode::BadLogName, "the id of a log has 16 hex digits", hint);
     (!id.is_empty()).then(|| LogId::parse(id).ok_or_else(bad)).transpose()
 }
 
