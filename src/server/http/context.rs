@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use tracing::Level;
 
 use super::app::App;
-use super::query::{LOG_ID, NAMED_PREFIX};
+use super::query::{LOG_ID, NAMED_PREFIX, bad_parameter};
 use super::request_error::RequestError;
 use crate::log::{LogId, LogName};
 use crate::server::caller::Caller;
@@ -74,7 +74,6 @@ pub(super) fn log_id(request: &Request) -> Result<Option<LogId>, RequestError> {
     };
     let pairs = query.split('&').map(|pair| pair.split_once('=').unwrap_or((pair, "")));
     let mut ids = pairs.filter(|(name, _)| percent_decode_str(name).eq(LOG_ID.bytes()));
-    let bad =
-        || RequestError::BadParameter { name: LOG_ID, reason: "must be 16 hex digits".to_owned() };
+    let bad = || bad_parameter(LOG_ID, "must be 16 hex digits");
     ids.next().map(|(_, id)| LogId::parse(id).ok_or_else(bad)).transpose()
 }

@@ -39,7 +39,7 @@ impl Query {
                 return Err(RequestError::UnknownParameter { name: name.into_owned(), known });
             };
             if *name != REPEATABLE && found.iter().any(|(other, _)| other == name) {
-                return Err(bad(name, "is given twice"));
+                return Err(bad_parameter(name, "is given twice"));
             }
             let value = value.replace('+', if FREE_TEXT.contains(name) { " " } else { "+" });
             found.push((*name, percent_decode_str(&value).collect()));
@@ -54,8 +54,16 @@ impl Query {
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Result<Option<T>, RequestError> {
         let Some(value) = self.bytes(name).next() else { return Ok(None) };
-        let text = str::from_utf8(value).map_err(|_| bad(name, "is not UTF-8"))?;
+        let text = str::from_utf8(value).map_err(|_| bad_parameter(name, "is not UTF-8"))?;
         parse(text).map(Some).map_err(|reason| RequestError::BadParameter { name, reason })
+    }
+
+    /// Whether a parameter is there and `true`.
+    pub(super) fn flag(&self, name: &'static str) -> Result<bool, RequestError> {
+        let truth = |text: &str| {
+            text.parse::<bool>().map_err(|_| format!("`{text}` is neither true nor false"))
+        };
+        Ok(self.get(name, truth)?.unwrap_or(false))
     }
 
     /// All values of a parameter.
@@ -64,8 +72,14 @@ impl Query {
     }
 }
 
-fn bad(name: &'static str, reason: &str) -> RequestError {
+pub(super) fn bad_parameter(name: &'static str, reason: &str) -> RequestError {
     RequestError::BadParameter { name, reason: reason.to_owned() }
+}
+
+/// Decodes a segment of a path, which is the value of the parameter `name`.
+pub(super) fn decode_segment(name: &'static str, segment: &str) -> Result<String, RequestError> {
+    let text = percent_decode_str(segment).decode_utf8();
+    Ok(text.map_err(|_| bad_parameter(name, "is not UTF-8"))?.into_owned())
 }
 
 /// Parses a number that consists of digits only.
@@ -81,11 +95,6 @@ pub(super) fn positive(text: &str) -> Result<u64, String> {
         0 => Err("must be at least 1".to_owned()),
         number => Ok(number),
     }
-}
-
-/// Parses `true` or `false`.
-pub(super) fn truth(text: &str) -> Result<bool, String> {
-    text.parse().map_err(|_| format!("`{text}` is neither true nor false"))
 }
 
 #[cfg(test)]

@@ -7,15 +7,14 @@ use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Method, StatusCode};
-use utoipa::PartialSchema;
-use utoipa::openapi::path::{Operation, OperationBuilder, ParameterBuilder, ParameterIn};
-use utoipa::openapi::{Required, ResponseBuilder};
+use utoipa::openapi::ResponseBuilder;
+use utoipa::openapi::path::{Operation, OperationBuilder, ParameterIn};
 
 use super::app::App;
 use super::coding::Coding;
 use super::context::Context;
 use super::problem::Problem;
-use super::resource::{Resource, boxed};
+use super::resource::{Resource, boxed, text_parameter};
 use super::{health, welcome};
 use crate::log::LogName;
 use crate::registry::{self, ApiError, Permissions, ROUTES, Route, SchemaRegistry};
@@ -172,16 +171,14 @@ fn describe(route: &Route) -> Operation {
         .response("200", response("The result"))
         .response("default", response("An error, with `error_code` and `message`"));
     for (name, meaning) in PARAMETERS {
-        let (place, required) = if route.path.contains(&format!("{{{name}}}")) {
-            (ParameterIn::Path, Required::True)
+        let place = if route.path.contains(&format!("{{{name}}}")) {
+            ParameterIn::Path
         } else if route.parameters.split(' ').any(|it| it == name) {
-            (ParameterIn::Query, Required::False)
+            ParameterIn::Query
         } else {
             continue;
         };
-        let parameter = ParameterBuilder::new().name(name).parameter_in(place).required(required);
-        operation = operation
-            .parameter(parameter.description(Some(meaning)).schema(Some(String::schema())).build());
+        operation = operation.parameter(text_parameter(name, place, meaning));
     }
     operation.build()
 }

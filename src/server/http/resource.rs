@@ -161,19 +161,19 @@ impl Resource {
 
 /// The parameters of every path that names a log.
 fn log_parameters() -> [Parameter; 2] {
-    let parameter = |name, place, required, description| {
-        let parameter = ParameterBuilder::new().name(name).parameter_in(place).required(required);
-        parameter.description(Some(description)).schema(Some(String::schema())).build()
-    };
+    let of_id = "The id that the log has to have, so that a re-created one is rejected with 409";
     [
-        parameter("log", ParameterIn::Path, Required::True, "The log's name, or @default"),
-        parameter(
-            LOG_ID,
-            ParameterIn::Query,
-            Required::False,
-            "The id that the log has to have, so that a re-created one is rejected with 409",
-        ),
+        text_parameter("log", ParameterIn::Path, "The log's name, or @default"),
+        text_parameter(LOG_ID, ParameterIn::Query, of_id),
     ]
+}
+
+/// Describes a parameter that is a string. Only one in the path is required.
+pub(super) fn text_parameter(name: &str, place: ParameterIn, description: &str) -> Parameter {
+    let required =
+        if matches!(place, ParameterIn::Path) { Required::True } else { Required::False };
+    let parameter = ParameterBuilder::new().name(name).parameter_in(place).required(required);
+    parameter.description(Some(description)).schema(Some(String::schema())).build()
 }
 
 /// Adds to an operation that its errors are problem documents. An operation of HEAD gets an id of its own, since GET

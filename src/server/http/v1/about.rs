@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
-use super::super::query::{Query, truth};
+use super::super::query::Query;
 use crate::log::{LogId, LogSummary};
 use crate::service::{Checksums, ServiceError};
 use crate::text::settings_json::{Settings, WaitingRetention};
@@ -129,9 +129,9 @@ async fn settings_and_savings(context: &Context, id: LogId) -> Result<LogSummary
     ),
 )]
 pub(super) async fn about(context: Context, request: Request) -> Result<Response, Problem> {
-    let allowed = Query::of(&request, &[ALLOW_UNCONFIRMED])?.get(ALLOW_UNCONFIRMED, truth)?;
+    let allowed = Query::of(&request, &[ALLOW_UNCONFIRMED])?.flag(ALLOW_UNCONFIRMED)?;
     let log = context.log().await?;
-    let unconfirmed = allowed == Some(true) && context.app.logs.is_replicated();
+    let unconfirmed = allowed && context.app.logs.is_replicated();
     if !unconfirmed {
         log.latest_info().await?;
     }

@@ -3,14 +3,13 @@
 use axum::extract::Request;
 use axum::response::Response;
 use hyper::StatusCode;
-use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
-use super::super::query::{Query, number};
+use super::super::query::{Query, decode_segment, number};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::error::StableCode;
@@ -165,9 +164,7 @@ pub(super) async fn delete_cursor(
 }
 
 fn cursor_name(request: &Request) -> Result<String, RequestError> {
-    let name = percent_decode_str(request.uri().path().rsplit('/').next().unwrap_or_default());
-    let bad = |_| RequestError::BadParameter { name: "cursor", reason: "is not UTF-8".to_owned() };
-    Ok(name.decode_utf8().map_err(bad)?.into_owned())
+    decode_segment("cursor", request.uri().path().rsplit('/').next().unwrap_or_default())
 }
 
 fn expected(query: &Query) -> Result<Expected, RequestError> {

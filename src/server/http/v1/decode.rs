@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::super::context::Context;
-use super::super::query::{Query, truth};
+use super::super::query::Query;
 use super::super::request_error::RequestError;
 use crate::decoding::{Embedding, Style};
 use crate::server::admission::Need;
@@ -12,8 +12,8 @@ use crate::service::Decoder;
 /// `None` unless the request asks for decoded records. The parameters of the style imply `decode=true`.
 pub(super) fn decoder(context: &Context, query: &Query) -> Result<Option<Decoder>, RequestError> {
     let style = Style {
-        prints_defaults: query.get("print_defaults", truth)?.unwrap_or(false),
-        has_debezium_types: query.get("debezium_types", truth)?.unwrap_or(false),
+        prints_defaults: query.flag("print_defaults")?,
+        has_debezium_types: query.flag("debezium_types")?,
         is_searched: ["grep", "key"].into_iter().any(|name| query.bytes(name).next().is_some()),
     };
     let implied = (style.prints_defaults || style.has_debezium_types).then_some(Embedding::Json);

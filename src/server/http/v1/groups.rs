@@ -3,14 +3,13 @@
 use axum::extract::Request;
 use axum::response::Response;
 use hyper::StatusCode;
-use percent_encoding::percent_decode_str;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
-use super::super::query::{Query, positive, truth};
+use super::super::query::{Query, decode_segment, positive};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{LogName, ResetOptions};
@@ -173,7 +172,7 @@ pub(super) async fn delete_group(
     let changes = context.changes();
     changes.caller.require_group(&name, Need::DeleteGroup)?;
     let query = Query::of(&request, &["topic", "force"])?;
-    let force = query.get("force", truth)?.unwrap_or_default();
+    let force = query.flag("force")?;
     match query.get("topic", |topic| Ok(topic.to_owned()))? {
         Some(topic) => {
             let topic = context.app.admission.log_name(&topic)?;
@@ -186,7 +185,5 @@ pub(super) async fn delete_group(
 
 /// The name in the path.
 fn group_name(request: &Request) -> Result<String, RequestError> {
-    let name = percent_decode_str(request.uri().path().split('/').nth(3).unwrap_or_default());
-    let bad = |_| RequestError::BadParameter { name: "group", reason: "is not UTF-8".to_owned() };
-    Ok(name.decode_utf8().map_err(bad)?.into_owned())
+    decode_segment("group", request.uri().path().split('/').nth(3).unwrap_or_default())
 }

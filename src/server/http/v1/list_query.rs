@@ -1,6 +1,6 @@
 //! The query parameters of `GET /v1/records`.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use axum::extract::Request;
@@ -8,7 +8,7 @@ use hyper::HeaderMap;
 
 use super::super::accept::{self, EVENTS, LISTS};
 use super::super::context::Context;
-use super::super::query::{Query, number, positive, truth};
+use super::super::query::{Query, bad_parameter, number, positive};
 use super::super::request_error::RequestError;
 use super::decode::decoder;
 use super::offset_lookup;
@@ -22,16 +22,11 @@ use crate::text::offset_spec::OffsetSpec;
 use crate::text::time::{now_us, parse_duration};
 use crate::text::time_point::{TimePoint, utc};
 
-const KNOWN: &[&str] = &[
-    "offset",
-    "since",
-    "until",
-    "limit",
-    "max_bytes",
-    "wait",
-    "skip_corrupt",
-    "tags",
-    "previous",
+const OF_RANGE: &[&str] =
+    &["offset", "since", "until", "limit", "max_bytes", "wait", "skip_corrupt", "tags", "previous"];
+
+/// The parameters that filter and decode records, in a log and in a topic.
+pub(super) const OF_SEARCH: &[&str] = &[
     "key",
     "header",
     "grep",
@@ -44,6 +39,8 @@ const KNOWN: &[&str] = &[
     "print_defaults",
     "debezium_types",
 ];
+
+static KNOWN: LazyLock<Vec<&str>> = LazyLock::new(|| [OF_RANGE, OF_SEARCH].concat());
 
 /// The longest time for which a request may wait for a record.
 const MAX_WAIT: Duration = Duration::from_secs(300);
@@ -80,14 +77,13 @@ pub(super) struct ListQuery {
 
 impl ListQuery {
     pub(super) fn of(context: &Context, request: &Request) -> Result<ListQuery, RequestError> {
-        let query = Query::of(request, KNOWN)?;
+        let query = Query::of(request, &KNOWN)?;
         let media_type = accept::choose(request.headers(), LISTS)?;
         let offset = query.get("offset", OffsetSpec::parse)?.unwrap_or(OffsetSpec::Start);
         let wait = query.get("wait", parse_wait)?;
         let is_event_stream = media_type == EVENTS;
         if is_event_stream && wait.is_some() {
-            let reason = "an event stream waits by itself".to_owned();
-            return Err(RequestError::BadParameter { name: "wait", reason });
+            return Err(bad_parameter("wait", "an event stream waits by itself"));
         }
 
         let resumed = if is_event_stream { resume_point(request.headers())? } else { None };
@@ -101,8 +97,8 @@ impl ListQuery {
             Selection::of(&query, offset, resumed.is_some())?;
         let limit = query.get("limit", positive)?;
         if resumed.is_some() && is_search && limit.is_some() {
-            let reason = "can't count the matches before Last-Event-ID: leave it out".to_owned();
-            return Err(RequestError::BadParameter { name: "limit", reason });
+            let reason = "can't count the matches before Last-Event-ID: leave it out";
+            return Err(bad_parameter("limit", reason));
         }
 
         Ok(ListQuery {
@@ -112,12 +108,12 @@ impl ListQuery {
             media_type,
             offset: start,
             resume_at: resumed.map(|(at, _)| at),
-            has_tags: query.get("tags", truth)?.unwrap_or(false),
+            has_tags: query.flag("tags")?,
             previous,
             limit,
             max_bytes: query.get("max_bytes", positive)?,
             wait,
-            skips_corrupt: query.get("skip_corrupt", truth)?.unwrap_or(false),
+            skips_corrupt: query.flag("skip_corrupt")?,
         })
     }
 
@@ -127,10 +123,8 @@ impl ListQuery {
         log: &LogHandle,
     ) -> Result<Option<RequestError>, ServiceError> {
         let Some((offset, tag)) = self.previous else { return Ok(None) };
-        Ok(tag
-            .is_replaced(log, offset)
-            .await?
-            .then_some(RequestError::LogReplaced { offset: offset.0 }))
+        let is_replaced = tag.is_replaced(log, offset).await?;
+        Ok(is_replaced.then_some(RequestError::LogReplaced { offset: offset.0 }))
     }
 
     /// Resolves offsets and times against the log as it is now.
@@ -215,8 +209,7 @@ impl Selection {
         let since = query.get("since", |text| TimePoint::parse(text, utc))?;
         let until = query.get("until", |text| TimePoint::parse(text, utc))?;
         if since.zip(until).is_some_and(|(since, until)| until.is_before(since)) {
-            let reason = "is before the parameter `since`".to_owned();
-            return Err(RequestError::BadParameter { name: "until", reason });
+            return Err(bad_parameter("until", "is before the parameter `since`"));
         }
         let is_search = filter.is_some() || since.is_some() || until.is_some();
 
@@ -251,39 +244,29 @@ fn lasting_start(from: TimePoint, now_us: u64, is_resumed: bool) -> Option<u64> 
 /// The conditions on keys, headers and values; `None` without one.
 fn filter(query: &Query) -> Result<Option<RecordFilter>, RequestError> {
     let bad_header = |reason| RequestError::BadParameter { name: "header", reason };
+    let headers: Result<_, _> = query.bytes("header").map(parse_header).collect();
     let mut filter = RecordFilter {
         key: query.bytes("key").next().map(Vec::from),
-        headers: query
-            .bytes("header")
-            .map(parse_header)
-            .collect::<Result<_, _>>()
-            .map_err(bad_header)?,
+        headers: headers.map_err(bad_header)?,
         grep: query.get("grep", parse_pattern)?,
-        inverted_grep: None,
-        span: TimeSpan::default(),
-        needs_schema_id: false,
-        matches_longs: query.get("match_longs", truth)?.unwrap_or(false),
-        locates_match: query.get("locate_match", truth)?.unwrap_or(false),
-        json_key: None,
+        matches_longs: query.flag("match_longs")?,
+        locates_match: query.flag("locate_match")?,
         key_grep: query.get("key_grep", parse_pattern)?,
+        ..RecordFilter::default()
     };
-    if query.get("match_json", truth)?.unwrap_or(false) {
+    if query.flag("match_json")? {
         filter.json_key = filter.key.as_deref().and_then(JsonKey::new);
     }
     if filter.key.is_some() && filter.key_grep.is_some() {
-        let reason = "can't be used with the parameter `key`".to_owned();
-        return Err(RequestError::BadParameter { name: "key_grep", reason });
+        return Err(bad_parameter("key_grep", "can't be used with the parameter `key`"));
     }
-    if query.get("invert_match", truth)?.unwrap_or(false) {
-        let Some(pattern) = filter.grep.take() else {
-            let reason = "needs the parameter `grep`".to_owned();
-            return Err(RequestError::BadParameter { name: "invert_match", reason });
-        };
-        filter.inverted_grep = Some(pattern);
+    if query.flag("invert_match")? {
+        let no_grep = || bad_parameter("invert_match", "needs the parameter `grep`");
+        filter.inverted_grep = Some(filter.grep.take().ok_or_else(no_grep)?);
     }
     if filter.locates_match && filter.grep.is_none() {
-        let reason = "needs the parameter `grep`, without `invert_match`".to_owned();
-        return Err(RequestError::BadParameter { name: "locate_match", reason });
+        let reason = "needs the parameter `grep`, without `invert_match`";
+        return Err(bad_parameter("locate_match", reason));
     }
     filter.check_size().map_err(|reason| bad_header(reason.to_owned()))?;
     Ok(filter.if_any())
@@ -300,9 +283,8 @@ fn resume_point(headers: &HeaderMap) -> Result<Option<(Offset, Option<Tag>)>, Re
     let (last, tag) = id.split_once('.').map_or((&*id, None), |(last, tag)| (last, Some(tag)));
     let point =
         number(last).and_then(|last| Ok((Offset(last).next(), tag.map(Tag::parse).transpose()?)));
-    point
-        .map(Some)
-        .map_err(|reason| RequestError::BadHeader { name: "Last-Event-ID".to_owned(), reason })
+    let bad = |reason| RequestError::BadHeader { name: "Last-Event-ID".to_owned(), reason };
+    point.map(Some).map_err(bad)
 }
 
 /// The offset of the record that the parameter `previous` is about.
@@ -313,9 +295,8 @@ fn offset_before(offset: OffsetSpec) -> Result<Offset, RequestError> {
         }
         _ => {
             let reason =
-                "needs a number above 0 as `offset`: it is the tag of the record before that"
-                    .to_owned();
-            Err(RequestError::BadParameter { name: "previous", reason })
+                "needs a number above 0 as `offset`: it is the tag of the record before that";
+            Err(bad_parameter("previous", reason))
         }
     }
 }

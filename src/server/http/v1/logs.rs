@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use super::super::context::Context;
 use super::super::document::document;
 use super::super::problem::Problem;
-use super::super::query::{Query, positive};
+use super::super::query::{Query, bad_parameter, positive};
 use super::super::request_error::RequestError;
 use super::json_body;
 use crate::log::{LogName, LogSummary, SettingsChange};
@@ -100,8 +100,7 @@ pub(super) async fn list_logs(context: Context, request: Request) -> Result<Resp
 pub(super) async fn create_log(context: Context, request: Request) -> Result<Response, Problem> {
     let body = json_body::read(&context, request, &[]).await?.0;
     if context.log_id.is_some() {
-        let reason = "the server chooses the id of a new log".to_owned();
-        return Err(RequestError::BadParameter { name: "log_id", reason }.into());
+        return Err(bad_parameter("log_id", "the server chooses the id of a new log").into());
     }
     let settings =
         if body.is_empty() { Settings::default() } else { json_body::parse(&body, SETTINGS)? };

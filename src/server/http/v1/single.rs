@@ -16,7 +16,7 @@ use percent_encoding::percent_decode_str;
 use super::super::accept::{self, BYTES, JSON};
 use super::super::context::{Context, note_offset};
 use super::super::problem::Problem;
-use super::super::query::{Query, number, truth};
+use super::super::query::{Query, number};
 use super::super::request_error::RequestError;
 use super::super::response_memory::mark_reserved;
 use super::chunk::write_record;
@@ -58,7 +58,7 @@ const OFFERED: &[&str] = &[JSON, BYTES];
 )]
 pub(super) async fn single(context: Context, request: Request) -> Result<Response, Problem> {
     let query = Query::of(&request, &["tags", "decode", "print_defaults", "debezium_types"])?;
-    let has_tags = query.get("tags", truth)? == Some(true);
+    let has_tags = query.flag("tags")?;
     let decoder = &decoder(&context, &query)?;
     let offset = offset(request.uri().path())?;
     let media_type = accept::choose(request.headers(), OFFERED)?;

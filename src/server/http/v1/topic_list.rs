@@ -1,6 +1,7 @@
 //! `GET /v1/topics/{topic}/records`: reads the records of all partitions, merged by time.
 
 use std::io::Write;
+use std::sync::LazyLock;
 
 use axum::body::Body;
 use axum::extract::Request;
@@ -11,10 +12,10 @@ use futures_util::stream::{self, StreamExt};
 use super::super::accept::{self, JSON, NDJSON};
 use super::super::context::Context;
 use super::super::problem::Problem;
-use super::super::query::{Query, positive, truth};
+use super::super::query::{Query, positive};
 use super::chunk::{undecoded_field, write_missing};
 use super::decode::decoder;
-use super::list_query::{MAX_SEARCH_BYTES, Selection};
+use super::list_query::{MAX_SEARCH_BYTES, OF_SEARCH, Selection};
 use super::list_response::{lines_type, log_abort, response};
 use super::page;
 use super::topic_merge::{Page, TopicReader};
@@ -23,26 +24,10 @@ use crate::server::limits::response_budget::ResponseBudget;
 use crate::service::{Missing, SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 
-const KNOWN: &[&str] = &[
-    "offset",
-    "since",
-    "until",
-    "resume",
-    "limit",
-    "max_bytes",
-    "skip_corrupt",
-    "key",
-    "header",
-    "grep",
-    "invert_match",
-    "locate_match",
-    "match_longs",
-    "match_json",
-    "key_grep",
-    "decode",
-    "print_defaults",
-    "debezium_types",
-];
+const OF_RANGE: &[&str] =
+    &["offset", "since", "until", "resume", "limit", "max_bytes", "skip_corrupt"];
+
+static KNOWN: LazyLock<Vec<&str>> = LazyLock::new(|| [OF_RANGE, OF_SEARCH].concat());
 
 /// The most text in one chunk of NDJSON. Each chunk reads from every partition, so it shouldn't be small.
 const CHUNK_BYTES: usize = 1 << 20;
@@ -93,7 +78,7 @@ const CHUNK_BYTES: usize = 1 << 20;
     ),
 )]
 pub(super) async fn read_topic(context: Context, request: Request) -> Result<Response, Problem> {
-    let query = Query::of(&request, KNOWN)?;
+    let query = Query::of(&request, &KNOWN)?;
     let is_page = accept::choose(request.headers(), &[NDJSON, JSON])? == JSON;
     let spec = query.get("offset", topic_range::parse_offset)?.unwrap_or(OffsetSpec::Start);
     let resume = query.get("resume", ResumePoint::parse)?;
@@ -101,7 +86,7 @@ pub(super) async fn read_topic(context: Context, request: Request) -> Result<Res
     let max_bytes = query.get("max_bytes", positive)?;
     let unlimited = (limit.unwrap_or(u64::MAX), max_bytes.unwrap_or(u64::MAX));
     let (max_records, max_bytes) = if is_page { page::size(limit, max_bytes) } else { unlimited };
-    let skips_corrupt = query.get("skip_corrupt", truth)?.unwrap_or(false);
+    let skips_corrupt = query.flag("skip_corrupt")?;
     let Selection { start, filter, is_search } = Selection::of(&query, spec, false)?;
     let span = filter.as_ref().map(|filter| filter.span).unwrap_or_default();
     let decoder = decoder(&context, &query)?;
