@@ -1,4 +1,4 @@
-//! Schemas for the OpenAPI description of JSON that is read and written without a type of its own.
+//! Schemas for the OpenAPI description of JSON, most of which is read and written without a type of its own.
 
 use std::collections::BTreeMap;
 
@@ -149,17 +149,17 @@ pub(super) struct TopicPage {
 }
 
 /// Records that can't be read any more.
-#[derive(ToSchema)]
-#[expect(dead_code, reason = "describes what v1::chunk writes")]
+#[derive(Serialize, ToSchema)]
 pub(super) struct Missing {
     /// The offset of the first missing record.
-    first_offset: u64,
+    pub(super) first_offset: u64,
     /// The offset after the last missing record.
-    end_offset: u64,
+    pub(super) end_offset: u64,
     /// Why they are missing, for people.
-    reason: String,
+    pub(super) reason: String,
     /// Whether a repair has removed them. If not, they are damaged.
-    lost: bool,
+    pub(super) lost: bool,
     /// In a topic: the partition that they were in.
-    partition: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) partition: Option<u32>,
 }

@@ -1,7 +1,6 @@
 //! Writes a chunk of the log as JSON: its records, and ranges of missing records in their places.
 
-use serde::Serialize;
-
+use super::super::schemas;
 use super::tag::Tag;
 use crate::service::{Chunk, DecodedFields, Missing, Record, ServiceError};
 use crate::text::json_record;
@@ -62,20 +61,17 @@ pub(super) fn undecoded_field(n_records: usize) -> String {
 
 /// Writes a range of missing records as a JSON object, with other fields than a record, so that nobody mistakes it for
 /// one.
-pub(super) fn write_missing(missing: &Missing, out: &mut Vec<u8>) -> Result<(), ServiceError> {
-    let object = MissingObject {
+pub(super) fn write_missing(
+    missing: &Missing,
+    partition: Option<u32>,
+    out: &mut Vec<u8>,
+) -> Result<(), ServiceError> {
+    let object = schemas::Missing {
         first_offset: missing.offsets.start.0,
         end_offset: missing.offsets.end.0,
-        reason: &missing.reason,
+        reason: missing.reason.clone(),
         lost: missing.is_lost,
+        partition,
     };
     serde_json::to_writer(out, &object).map_err(ServiceError::internal)
-}
-
-#[derive(Serialize)]
-struct MissingObject<'a> {
-    first_offset: u64,
-    end_offset: u64,
-    reason: &'a str,
-    lost: bool,
 }

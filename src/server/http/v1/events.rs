@@ -237,7 +237,7 @@ fn events(
                 let last = missing.offsets.end.0.saturating_sub(1);
                 let head = format!("id: {last}\nevent: missing\ndata: ");
                 events.extend_from_slice(head.as_bytes());
-                write_missing(missing, &mut events)?;
+                write_missing(missing, None, &mut events)?;
             }
         }
         events.extend_from_slice(b"\n\n");

@@ -238,7 +238,7 @@ fn lines(
             ChunkItem::Record(record) => write_record(record, has_tags, decoded, &mut lines)?,
             ChunkItem::Missing(missing) => {
                 lines.extend_from_slice(b"{\"missing\":");
-                write_missing(missing, &mut lines)?;
+                write_missing(missing, None, &mut lines)?;
                 lines.push(b'}');
             }
         }

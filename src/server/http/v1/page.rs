@@ -111,7 +111,7 @@ fn write_records(
 fn write_all_missing(missing: &[Missing], page: &mut Vec<u8>) -> Result<(), ServiceError> {
     for (n, missing) in missing.iter().enumerate() {
         page.extend_from_slice(if n == 0 { b"\"missing\":[" } else { b"," });
-        write_missing(missing, page)?;
+        write_missing(missing, None, page)?;
     }
     if !missing.is_empty() {
         page.extend_from_slice(b"],");

@@ -190,12 +190,8 @@ impl Entity {
 
     fn part(&self, first: u64, last: u64) -> Response {
         let bytes = self.bytes.slice(first as usize..=last as usize);
-        let mut response = (StatusCode::PARTIAL_CONTENT, Body::from(bytes)).into_response();
         let range = format!("bytes {first}-{last}/{}", self.bytes.len());
-        if let Ok(range) = HeaderValue::try_from(range) {
-            response.headers_mut().insert(CONTENT_RANGE, range);
-        }
-        response
+        (StatusCode::PARTIAL_CONTENT, [(CONTENT_RANGE, range)], Body::from(bytes)).into_response()
     }
 }
 

@@ -21,7 +21,7 @@ use super::page;
 use super::topic_merge::{Page, TopicReader};
 use super::topic_range::{self, ResumePoint};
 use crate::server::limits::response_budget::ResponseBudget;
-use crate::service::{Missing, SEARCH_STEP_BYTES, ServiceError};
+use crate::service::{SEARCH_STEP_BYTES, ServiceError};
 use crate::text::offset_spec::OffsetSpec;
 
 const OF_RANGE: &[&str] =
@@ -158,7 +158,7 @@ fn write_page(page: Page, next: &TopicReader) -> Result<Vec<u8>, ServiceError> {
     text.extend(records.map(|&byte| if byte == b'\n' { b',' } else { byte }));
     for (index, (partition, missing)) in page.missing.iter().enumerate() {
         text.extend_from_slice(if index == 0 { b"],\"missing\":[" } else { b"," });
-        write_missing_in(*partition, missing, &mut text)?;
+        write_missing(missing, Some(*partition), &mut text)?;
     }
     text.extend_from_slice(b"],");
     write_end(next, &mut text);
@@ -169,7 +169,7 @@ fn write_lines(page: Page, next: &TopicReader) -> Result<Vec<u8>, ServiceError> 
     let mut text = page.lines;
     for (partition, missing) in &page.missing {
         text.extend_from_slice(b"{\"missing\":");
-        write_missing_in(*partition, missing, &mut text)?;
+        write_missing(missing, Some(*partition), &mut text)?;
         text.extend_from_slice(b"}\n");
     }
     if next.is_search && next.is_done() {
@@ -177,18 +177,6 @@ fn write_lines(page: Page, next: &TopicReader) -> Result<Vec<u8>, ServiceError> 
         write_end(next, &mut text);
     }
     Ok(text)
-}
-
-fn write_missing_in(
-    partition: u32,
-    missing: &Missing,
-    text: &mut Vec<u8>,
-) -> Result<(), ServiceError> {
-    write_missing(missing, text)?;
-    // The partition replaces the closing brace. Writing to a `Vec` never fails.
-    text.pop();
-    let _ = write!(text, ",\"partition\":{partition}}}");
-    Ok(())
 }
 
 /// Writes the fields that say where to continue, and closes their object.
