@@ -155,20 +155,18 @@ fn unsupported(reason: String) -> RequestError {
     RequestError::UnsupportedMediaType { reason, expected: EXPECTED }
 }
 
-// Decodes `Content-Encoding: deflate`. The standard means zlib's format, but some clients send raw deflate data
-// without the zlib header, so this reads both.
-//
-// flate2's own reader isn't used, because it accepts a truncated body as complete.
-
-/// Decodes `rest`.
-pub(super) struct Inflate<'a> {
+/// Decodes `Content-Encoding: deflate`. The standard means zlib's format, but some clients send raw deflate data
+/// without the zlib header, so this reads both.
+///
+/// flate2's own reader isn't used, because it accepts a truncated body as complete.
+struct Inflate<'a> {
     rest: &'a [u8],
     state: Decompress,
     is_done: bool,
 }
 
 impl<'a> Inflate<'a> {
-    pub(super) fn new(compressed: &'a [u8]) -> Inflate<'a> {
+    fn new(compressed: &'a [u8]) -> Inflate<'a> {
         let state = Decompress::new(has_zlib_header(compressed));
         Inflate { rest: compressed, state, is_done: false }
     }
@@ -193,10 +191,8 @@ impl Read for Inflate<'_> {
         self.rest = &self.rest[n_in..];
         self.is_done = status == Status::StreamEnd;
         if self.is_done && !self.rest.is_empty() {
-            return Err(io::Error::new(
-                io::ErrorKind::InvalidData,
-                "there are bytes after its end",
-            ));
+            let reason = "there are bytes after its end";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
         }
         if !self.is_done && n_out == 0 {
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "it ends too early"));

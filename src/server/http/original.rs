@@ -20,6 +20,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use base64::Engine;
+use bytes::Bytes;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use utoipa::ToSchema;
 
@@ -87,14 +88,8 @@ pub(super) async fn consume(context: Context, request: Request) -> Result<Respon
     let offset = go_json::consume_offset(&body.bytes)
         .map_err(|error| malformed(&error, &body.bytes, CONSUME_BODY))?;
     let offset = Offset(offset);
-    let read = context
-        .app
-        .read(
-            &context.log().await?,
-            offset,
-            |record| async move { Ok(record_json(&record).into()) },
-        )
-        .await;
+    let write = |record: Record| async move { Ok(Bytes::from(record_json(&record))) };
+    let read = context.app.read(&context.log().await?, offset, write).await;
     let (document, _) = read.map_err(Problem::for_original_api)?;
     let mut response = json(offset, document);
     mark_reserved(&mut response);

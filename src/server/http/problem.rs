@@ -114,19 +114,15 @@ impl Problem {
     ) -> Problem {
         let mut problem = Problem::in_partition(error, partition);
         if !done.is_empty() {
-            problem
-                .detail
-                .insert_str(0, "the request has succeeded only in the listed `partitions`; ");
+            let start = "the request has succeeded only in the listed `partitions`; ";
+            problem.detail.insert_str(0, start);
         }
         // `Retry-After` would promise that nothing was done.
         if !done.is_empty() || !unknown.is_empty() {
             problem.header = None;
         }
-        Problem {
-            partitions: serde_json::to_value(done).ok(),
-            unknown_partitions: unknown,
-            ..problem
-        }
+        let partitions = serde_json::to_value(done).ok();
+        Problem { partitions, unknown_partitions: unknown, ..problem }
     }
 
     fn with_status(mut self, status: StatusCode) -> Problem {

@@ -6,13 +6,10 @@ use crate::security::AccessError;
 /// Why a request fails before the log is used.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum RequestError {
-    /// The body doesn't have the format that the method needs.
     #[error("the body is malformed: {reason}")]
     Malformed { reason: String, expected: &'static str },
-    /// The body is over the limit.
     #[error("the body is over the limit of {max} bytes: nothing was appended")]
     BodyTooLarge { max: u64 },
-    /// The body took too long to arrive.
     #[error("the body didn't arrive in time: nothing was appended")]
     BodyTooSlow,
     /// The client disconnected, or sent a body with invalid framing.
@@ -21,43 +18,33 @@ pub(super) enum RequestError {
     /// The bodies of other requests use all the memory for bodies.
     #[error("the memory for requests is full: nothing was appended")]
     Busy,
-    /// The request's password wasn't checked.
     #[error("too many passwords are waiting to be checked: nothing was done")]
     TooManyLogins,
-    /// The path exists, but doesn't support the method.
     #[error("{path} doesn't support the method {method}")]
     MethodNotAllowed { method: String, path: String, allow: String },
-    /// There is no such path.
     #[error("there is nothing at {path}")]
     NoSuchPath { path: String },
-    /// There is no such path on the port for probes.
     #[error("there is nothing at {path}: this port is for health checks and metrics")]
     NotForProbes { path: String },
     /// The path has no such parameter, so the client wants something that it wouldn't get.
     #[error("there is no parameter `{name}` here")]
     UnknownParameter { name: String, known: &'static [&'static str] },
-    /// The value of a parameter is invalid.
     #[error("parameter `{name}`: {reason}")]
     BadParameter { name: &'static str, reason: String },
-    /// The value of a header is invalid.
     #[error("header {name}: {reason}")]
     BadHeader { name: String, reason: String },
     /// The type, character set or compression of the body isn't supported.
     #[error("the body's type is not supported: {reason}")]
     UnsupportedMediaType { reason: String, expected: &'static str },
-    /// The client accepts none of the available media types.
     #[error("the Accept header allows none of the available types")]
     NotAcceptable { offered: &'static [&'static str] },
     /// The range starts after the end of the value.
     #[error("the range is outside of the value, which has {length} bytes")]
     RangeNotSatisfiable { length: u64 },
-    /// The body has more records than one batch may have.
     #[error("the body has more than {max} records: nothing was appended")]
     TooManyRecords { max: usize },
-    /// The records of the body have more headers than one batch may have.
     #[error("the records have more than {max} headers: nothing was appended")]
     TooManyHeaders { max: usize },
-    /// The request comes from a foreign web page.
     #[error("web pages from {origin} may not send requests")]
     ForeignOrigin { origin: String },
     /// The request names another host. A foreign page that uses DNS rebinding would do so.
@@ -66,7 +53,6 @@ pub(super) enum RequestError {
     /// The request has no valid credentials, or its caller lacks a permission.
     #[error(transparent)]
     Access(AccessError),
-    /// The record before the requested offset isn't the one that the client has.
     #[error(
         "record {offset} is not the one that was read before: the log was restored, replaced, or lost its newest records"
     )]

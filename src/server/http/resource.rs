@@ -92,10 +92,8 @@ impl Resource {
     /// Something that everybody may get, and that isn't part of the API.
     pub(super) fn open(path: &'static str, handler: Handler) -> Resource {
         let handler = (handler, RequiredAccess::Open);
-        Resource {
-            handlers: vec![("GET", handler.clone()), ("HEAD", handler)],
-            ..Resource::at(path)
-        }
+        let handlers = vec![("GET", handler.clone()), ("HEAD", handler)];
+        Resource { handlers, ..Resource::at(path) }
     }
 
     /// Adds a handler for the methods that `_documented` lists.
@@ -114,10 +112,8 @@ impl Resource {
                 operation.operation_id = operation.operation_id.map(|id| format!("{id}_named"));
             }
             if path.starts_with(NAMED_PREFIX) {
-                operation
-                    .parameters
-                    .get_or_insert_default()
-                    .splice(..0, log_parameters().map(Into::into));
+                let parameters = operation.parameters.get_or_insert_default();
+                parameters.splice(..0, log_parameters().map(Into::into));
             }
             self.documented.add_path_operation(path, vec![method], operation);
         }

@@ -18,6 +18,7 @@ use super::router::Router;
 use super::{console, health, metrics, openapi, original, path, registry, v1};
 use crate::registry::SchemaRegistry;
 use crate::server::addresses::Addresses;
+use crate::server::admission::RequiredAccess::{Known, Needs, Open};
 use crate::server::admission::{Action, Admission, Need, RequiredAccess};
 use crate::server::limits::filter_budget::FilterBudget;
 use crate::server::limits::response_budget::ResponseBudget;
@@ -55,7 +56,7 @@ pub(in crate::server) fn router(
     resources.iter().for_each(|resource| api.paths.merge(resource.documented.clone()));
     let document = serde_json::to_vec(&api).unwrap_or_default();
     let app = App { addresses, has_console, openapi: document.into(), ..app };
-    assemble(app, &resources, (boxed(path::redirect_or_reject), RequiredAccess::Known), metrics)
+    assemble(app, &resources, (boxed(path::redirect_or_reject), Known), metrics)
 }
 
 /// Creates the schema registry, which follows its topic until the shutdown.
@@ -84,7 +85,7 @@ pub(in crate::server) fn probe_router(parts: RouteParts<'_>) -> Router {
         ready(Problem::from(RequestError::NotForProbes { path: request.uri().path().to_owned() }))
     });
     // This registry is never scraped.
-    assemble(app, &probes(), (reject, RequiredAccess::Open), &Metrics::default())
+    assemble(app, &probes(), (reject, Open), &Metrics::default())
 }
 
 fn assemble(
@@ -131,27 +132,19 @@ fn app(parts: RouteParts<'_>) -> App {
 fn common() -> [Resource; 2] {
     [
         Resource::at("/")
-            .with(original::__path_produce, original::produce, RequiredAccess::Needs(Need::Append))
-            .with(original::__path_consume, original::consume, RequiredAccess::Needs(Need::Read)),
-        Resource::at("/openapi.json").with(
-            openapi::__path_openapi,
-            openapi::openapi,
-            RequiredAccess::Known,
-        ),
+            .with(original::__path_produce, original::produce, Needs(Need::Append))
+            .with(original::__path_consume, original::consume, Needs(Need::Read)),
+        Resource::at("/openapi.json").with(openapi::__path_openapi, openapi::openapi, Known),
     ]
 }
 
 /// The routes of health checks and metrics.
 fn probes() -> [Resource; 4] {
-    let of_metrics = RequiredAccess::Needs(Need::InFile(Action::Metrics));
+    let of_metrics = Needs(Need::InFile(Action::Metrics));
     [
-        Resource::at("/livez").with(health::__path_livez, health::livez, RequiredAccess::Open),
-        Resource::at("/startupz").with(
-            health::__path_startupz,
-            health::startupz,
-            RequiredAccess::Open,
-        ),
-        Resource::at("/readyz").with(health::__path_readyz, health::readyz, RequiredAccess::Open),
+        Resource::at("/livez").with(health::__path_livez, health::livez, Open),
+        Resource::at("/startupz").with(health::__path_startupz, health::startupz, Open),
+        Resource::at("/readyz").with(health::__path_readyz, health::readyz, Open),
         Resource::at("/metrics").with(metrics::__path_metrics, metrics::metrics, of_metrics),
     ]
 }

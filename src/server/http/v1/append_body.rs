@@ -95,10 +95,8 @@ impl BodyFormat {
     /// Makes one record of the whole body.
     fn raw<R: FromJson>(self, body: &mut RequestBody) -> Result<Vec<R>, RequestError> {
         if body.bytes.is_empty() && !self.may_be_empty {
-            return Err(RequestError::Malformed {
-                reason: "it is missing".to_owned(),
-                expected: BODY,
-            });
+            let reason = "it is missing".to_owned();
+            return Err(RequestError::Malformed { reason, expected: BODY });
         }
         let Labels { key, headers } = self.labels;
         let value = std::mem::take(&mut body.bytes);
@@ -121,13 +119,11 @@ fn in_json<R: FromJson>(
     Ok(records)
 }
 
-// Reads the key and the headers of a raw record, which an append sends as headers of its request.
-
 const KEY: &str = "x-proglog-key";
 const HEADER: &str = "x-proglog-header-";
 const PREFIX: &str = "x-proglog-";
 
-/// The key and the headers of a raw record.
+/// The key and the headers of a raw record, which an append sends as headers of its request.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Labels {
     pub(super) key: Option<Bytes>,

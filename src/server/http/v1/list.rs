@@ -184,9 +184,7 @@ async fn wait_for_a_record(
     }
 }
 
-// Streams records as NDJSON, chunk by chunk. If the rest can't be read, the response is aborted.
-
-/// Streams records. An error in the first chunk becomes a problem document; a later one aborts the response.
+/// Streams records as NDJSON. An error in the first chunk becomes a problem document; a later one aborts the response.
 async fn respond_with_ndjson(
     app: &App,
     log: &LogHandle,

@@ -97,27 +97,21 @@ fn offset(path: &str) -> Result<Offset, RequestError> {
     offset.map_err(|reason| RequestError::BadParameter { name: "offset", reason })
 }
 
-// Responds with one record, with what HTTP caches and downloads need: an entity tag, and byte ranges.
-
 /// The `Cache-Control` of a record. Caches may keep a record, but have to revalidate it: a record never changes, but
 /// the same address may serve another log one day.
 const REVALIDATE: &str = "no-cache";
 
-/// A record as JSON or as its value.
-pub(super) struct Entity {
-    pub(super) media_type: &'static str,
-    pub(super) bytes: Bytes,
+/// A record as JSON or as its value, with what HTTP caches and downloads need: an entity tag, and byte ranges.
+struct Entity {
+    media_type: &'static str,
+    bytes: Bytes,
     /// When the record was appended, in Unix microseconds; 0 if unknown.
-    pub(super) timestamp_us: u64,
+    timestamp_us: u64,
 }
 
 impl Entity {
     /// Responds to a GET or HEAD that has these headers.
-    pub(super) fn respond(
-        self,
-        method: &Method,
-        headers: &HeaderMap,
-    ) -> Result<Response, RequestError> {
+    fn respond(self, method: &Method, headers: &HeaderMap) -> Result<Response, RequestError> {
         let tag = self.tag();
         let mut response = if is_known(headers, &tag) {
             StatusCode::NOT_MODIFIED.into_response()

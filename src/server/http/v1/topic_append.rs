@@ -239,13 +239,8 @@ impl PartitionRecords {
     async fn new(app: &App, entry: &LogEntry) -> Result<PartitionRecords, ServiceError> {
         let log = app.logs.get(&entry.name, Some(entry.id)).await?;
         let max_record_bytes = log.info().max_record_bytes;
-        Ok(PartitionRecords {
-            entry: entry.clone(),
-            log,
-            max_record_bytes,
-            records: Vec::new(),
-            rejection: None,
-        })
+        let entry = entry.clone();
+        Ok(PartitionRecords { entry, log, max_record_bytes, records: Vec::new(), rejection: None })
     }
 }
 
@@ -331,10 +326,8 @@ async fn submit(
 
     let records = partitions.iter().map(|partition| partition.records).sum();
     let expired = (n_expired > 0).then(|| EXPIRED.to_owned());
-    let warning = expired
-        .into_iter()
-        .chain(placed.warning)
-        .reduce(|first, second| format!("{first}; {second}"));
+    let warnings = expired.into_iter().chain(placed.warning);
+    let warning = warnings.reduce(|first, second| format!("{first}; {second}"));
     Ok(TopicAppended { records, partitions, warning })
 }
 

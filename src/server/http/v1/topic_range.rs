@@ -67,9 +67,8 @@ pub(super) async fn find(
     let catalog = logs.set()?.backend.read_barrier().await?;
     let entries = catalog.topic(context.name()).map_err(LogError::from)?;
     if resume.is_some_and(|resume| entries.iter().all(|entry| entry.id != resume.id)) {
-        return Err(
-            LogError::from(CatalogError::LogReplaced { name: context.name().to_string() }).into()
-        );
+        let name = context.name().to_string();
+        return Err(LogError::from(CatalogError::LogReplaced { name }).into());
     }
 
     let now_us = now_us();
@@ -89,13 +88,8 @@ pub(super) async fn find(
             (None, _) => lowest,
         };
 
-        partitions.push(RemainingRange {
-            number,
-            log,
-            unread: start..next,
-            next_time_us: None,
-            n_taken: 0,
-        });
+        let unread = start..next;
+        partitions.push(RemainingRange { number, log, unread, next_time_us: None, n_taken: 0 });
     }
 
     if let (OffsetSpec::Newest(n_records), None) = (spec, resume) {
@@ -113,16 +107,14 @@ pub(super) async fn find(
 
 /// Fails if a partition no longer has the offset at which a read resumes, or doesn't have it yet.
 pub(super) fn check_starts(partitions: &[RemainingRange]) -> Result<(), (ServiceError, u32)> {
-    partitions.iter().try_for_each(|RemainingRange { number, log, unread, .. }| {
+    for RemainingRange { number, log, unread, .. } in partitions {
         let LogInfo { lowest, next, .. } = log.info();
         let offset = unread.start;
-        let is_in_log = (lowest..=log.append_offset()).contains(&offset);
-        if is_in_log {
-            Ok(())
-        } else {
-            Err((LogError::OutOfRange { offset, lowest, next }.into(), *number))
+        if !(lowest..=log.append_offset()).contains(&offset) {
+            return Err((LogError::OutOfRange { offset, lowest, next }.into(), *number));
         }
-    })
+    }
+    Ok(())
 }
 
 /// Leaves only the newest `n_records` offsets of all partitions unread, without gaps. Reads few records to find them.
@@ -151,22 +143,16 @@ async fn keep_newest(
         let step = (n_wanted / (2 * n_partitions)).max(1);
         let mut candidates = BinaryHeap::new();
         for (index, partition) in partitions.iter().enumerate() {
-            candidates.extend(
-                time_back(partition, &gaps[index], step, lowest[index])
-                    .await?
-                    .map(|time| (time, index)),
-            );
+            let time = time_back(partition, &gaps[index], step, lowest[index]).await?;
+            candidates.extend(time.map(|time| (time, index)));
         }
         while n_wanted >= if step == 1 { 1 } else { step * n_partitions } {
             let Some((_, index)) = candidates.pop() else { return Ok(()) };
             let partition = &mut partitions[index];
             partition.unread.start = gaps[index].go_back(partition.unread.start, step);
             n_wanted -= step;
-            candidates.extend(
-                time_back(partition, &gaps[index], step, lowest[index])
-                    .await?
-                    .map(|time| (time, index)),
-            );
+            let time = time_back(partition, &gaps[index], step, lowest[index]).await?;
+            candidates.extend(time.map(|time| (time, index)));
         }
     }
     Ok(())
