@@ -14,14 +14,12 @@
 //! broker          the state that all connections share
 //! call            the context of one request: its caller, and the topics that it may use
 //! fencing         rejects the requests of zombies, and those that a newer connection has overtaken
-//! read_order      gives each partition its turn in the fetches of a connection
 //! watched         remembers the partitions that a connection fetches, between its requests
 //! fetch_session   lets a connection's fetches name only the partitions that have changed
 //! decompressor    decompresses produced batches on all cores
 //! unacknowledged  tracks the batches of idempotent producers that are in flight or have failed
 //! awaited_offsets notices a producer of librdkafka that hangs before it sends its offsets
 //! api             the handlers of the requests
-//! decoded         decodes a request, and estimates the memory that serving it takes
 //! frames, login   read a connection's requests, and authenticate its client
 //! connection      serves the requests of one connection in order
 //! ```

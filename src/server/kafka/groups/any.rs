@@ -237,11 +237,6 @@ impl<T> AnyGroup<T> {
     }
 
     pub(super) fn fail_to_store(&mut self, replies: Vec<(T, Reply)>, now: Instant) {
-        match self {
-            AnyGroup::Classic(group) => {
-                group.fail_to_store(replies, code::COORDINATOR_NOT_AVAILABLE, now)
-            }
-            AnyGroup::Consumer(group) => group.fail_to_store(replies, now),
-        }
+        either!(self, group => group.fail_to_store(replies, now));
     }
 }

@@ -33,16 +33,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use self::member::{Consumer, Holders, Subscription};
-use super::assignors::{RANGE, UNIFORM};
-use super::member::OVERHEAD_BYTES;
-use super::state::{Reply, Room};
-use crate::log::{CONSUMER, LogId, StoredConsumer, StoredGroup, StoredMember};
-use crate::server::kafka::groups::assignors::{Subscriber, assign};
-use crate::server::kafka::groups::member::MemberMetadata;
-use crate::server::kafka::groups::partitions::{
+use super::assignors::{RANGE, Subscriber, UNIFORM, assign};
+use super::member::{MemberMetadata, OVERHEAD_BYTES};
+use super::partitions::{
     Partitions, SubscribedTopic, TopicNames, TopicSource, by_topic, encode_assignment,
     encode_subscription,
 };
+use super::state::{Reply, Room};
+use crate::log::{CONSUMER, LogId, StoredConsumer, StoredGroup, StoredMember};
 use crate::wire::kafka::error_code::{self as code, ErrorCode, Failure};
 use crate::wire::kafka::reader::Topics;
 use crate::wire::kafka::request::{Commit, ConsumerHeartbeat, MemberId};

@@ -372,14 +372,9 @@ impl Coordinator {
     ) -> Result<(HeldTopics, OwnedRwLockReadGuard<()>), Failure> {
         self.check_not_removed(claim)?;
         let Membership { group, member, generation } = claim;
+        let kind = CommitKind::Transactional;
         let check = |group: &mut AnyGroup<_>| {
-            group.check_commit(
-                member,
-                *generation,
-                offsets,
-                CommitKind::Transactional,
-                Instant::now(),
-            )
+            group.check_commit(member, *generation, offsets, kind, Instant::now())
         };
         let (_, held, writing) = self.begin_commit(group, check).await?;
         Ok((held, writing))

@@ -26,7 +26,7 @@
 //! - A static member stays until its session ends, even if it misses a rebalance.
 //! - A generation or an assignment is handed out only after [`Group::take_output`] has asked to store it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
 use tokio::time::Instant;
@@ -152,8 +152,8 @@ impl<T> Group<T> {
             metadata,
             ..
         } = joiner;
-        let replaced =
-            metadata.instance.as_deref().filter(|_| is_new).and_then(|it| self.id_of(it)).cloned();
+        let instance = if is_new { metadata.instance.as_deref() } else { None };
+        let replaced = instance.and_then(|it| self.id_of(it)).cloned();
 
         let known = MemberId { id: id.clone(), instance: metadata.instance.clone() };
         let checked = if is_new || self.pending_members.contains_key(&id) {
@@ -174,13 +174,9 @@ impl<T> Group<T> {
 
         self.pending_members.remove(&id);
         self.protocol_type = protocol_type;
-        let old = self.remove(
-            replaced.as_ref().unwrap_or(&id),
-            match replaced {
-                Some(_) => code::FENCED_INSTANCE_ID,
-                None => code::REBALANCE_IN_PROGRESS,
-            },
-        );
+        let error =
+            if replaced.is_some() { code::FENCED_INSTANCE_ID } else { code::REBALANCE_IN_PROGRESS };
+        let old = self.remove(replaced.as_ref().unwrap_or(&id), error);
 
         let keeps_generation = old.as_ref().is_some_and(|old| match self.phase {
             Phase::Stable if replaced.is_some() => metadata.subscription(&self.protocol).is_some(),
@@ -295,11 +291,8 @@ impl<T> Group<T> {
         now: Instant,
     ) -> Result<(), ErrorCode> {
         if self.pending_members.remove(&member.id).is_none() {
-            let of_instance = member
-                .instance
-                .as_deref()
-                .filter(|_| member.id.is_empty())
-                .and_then(|it| self.id_of(it));
+            let instance = if member.id.is_empty() { member.instance.as_deref() } else { None };
+            let of_instance = instance.and_then(|it| self.id_of(it));
             let member =
                 MemberId { id: of_instance.unwrap_or(&member.id).clone(), ..member.clone() };
             self.check_member(&member)?;
@@ -340,16 +333,13 @@ impl<T> Group<T> {
 
     /// Returns when [`Group::expire`] has to be called next, or `None` if the group has nothing left that can expire.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
-        let sessions = self.members.values().filter(|member| member.waiting.is_none());
+        let silent = self.members.values().filter(|member| member.waiting.is_none());
+        let sessions = silent.map(|member| member.expires_at);
         let of_phase = match self.phase {
             Phase::PreparingRebalance(end) | Phase::CompletingRebalance(end) => Some(end),
             Phase::Stable => None,
         };
-        sessions
-            .map(|member| member.expires_at)
-            .chain(self.pending_members.values().copied())
-            .chain(of_phase)
-            .min()
+        sessions.chain(self.pending_members.values().copied()).chain(of_phase).min()
     }
 
     /// Takes the state that has to be stored, and the replies that may be sent once that state is durable.
@@ -370,34 +360,27 @@ impl<T> Group<T> {
 
     /// Turns all unsent replies into errors, because the state that they report couldn't be stored. All members have to
     /// join again.
-    pub(super) fn fail_to_store(
-        &mut self,
-        replies: Vec<(T, Reply)>,
-        error: ErrorCode,
-        now: Instant,
-    ) {
+    pub(super) fn fail_to_store(&mut self, replies: Vec<(T, Reply)>, now: Instant) {
         self.replies.extend(replies);
-        self.replies.iter_mut().for_each(|(_, reply)| *reply = Reply::Rejected(error));
+        for (_, reply) in &mut self.replies {
+            *reply = Reply::Rejected(code::COORDINATOR_NOT_AVAILABLE);
+        }
         if !self.members.is_empty() {
             self.rebalance(now);
         }
     }
 
     pub(in crate::server::kafka) fn memory_bytes(&self) -> usize {
-        let members = self
-            .members
-            .values()
-            .map(|member| member.metadata.memory_bytes() + member.assignment.len());
-        members.sum::<usize>()
-            + 2 * OVERHEAD_BYTES * self.pending_members.len()
-            + self.protocol_type.len()
+        let members =
+            self.members.values().map(|it| it.metadata.memory_bytes() + it.assignment.len());
+        let pending_bytes = 2 * OVERHEAD_BYTES * self.pending_members.len();
+        members.sum::<usize>() + pending_bytes + self.protocol_type.len()
     }
 
+    /// The id of the static member with this instance id.
     fn id_of(&self, instance: &str) -> Option<&String> {
         let mut members = self.members.iter();
-        members
-            .find(|(_, member)| member.metadata.instance.as_deref() == Some(instance))
-            .map(|(id, _)| id)
+        members.find(|(_, it)| it.metadata.instance.as_deref() == Some(instance)).map(|(id, _)| id)
     }
 
     fn check_member(&self, member: &MemberId) -> Result<(), ErrorCode> {
@@ -456,12 +439,8 @@ impl<T> Group<T> {
     }
 
     fn rebalance_deadline(&self, now: Instant) -> Instant {
-        now + self
-            .members
-            .values()
-            .map(|member| member.metadata.rebalance_timeout)
-            .max()
-            .unwrap_or_default()
+        let timeouts = self.members.values().map(|member| member.metadata.rebalance_timeout);
+        now + timeouts.max().unwrap_or_default()
     }
 
     /// Starts a rebalance by entering `PreparingRebalance`, unless the group is in that phase already.
@@ -505,20 +484,16 @@ impl<T> Group<T> {
     }
 
     fn joined(&self, id: &str) -> Joined {
-        let members = self.members.iter().filter(|_| id == self.leader).map(
-            |(id, Member { metadata, .. })| {
-                let subscription =
-                    metadata.subscription(&self.protocol).unwrap_or_default().to_vec();
-                (MemberId { id: id.clone(), instance: metadata.instance.clone() }, subscription)
-            },
-        );
-        let protocol = self.protocol.clone();
-        let leader = self.leader.clone();
+        let listed = |(id, Member { metadata, .. }): (&String, &Member<T>)| {
+            let subscription = metadata.subscription(&self.protocol).unwrap_or_default().to_vec();
+            (MemberId { id: id.clone(), instance: metadata.instance.clone() }, subscription)
+        };
+        let is_leader = id == self.leader;
         Joined {
             generation: self.generation,
-            protocol,
-            leader,
-            members: members.collect(),
+            protocol: self.protocol.clone(),
+            leader: self.leader.clone(),
+            members: if is_leader { self.members.iter().map(listed).collect() } else { Vec::new() },
             skips_assignment: false,
         }
     }
@@ -556,24 +531,18 @@ impl<T> Group<T> {
     /// Returns the protocol with the most votes. Each member votes for the first of its protocols that all support.
     fn elect_protocol(&self) -> String {
         let profiles = || self.members.values().map(|member| &member.metadata);
-        let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
-        for (name, _) in profiles().take(1).flat_map(|first| &first.protocols) {
-            votes.extend(
-                profiles().all(|it| it.subscription(name).is_some()).then_some((&**name, 0)),
-            );
-        }
+        let is_shared = |name: &&String| profiles().all(|it| it.subscription(name).is_some());
+        let of_first = profiles().take(1).flat_map(|first| &first.protocols);
+        let shared = BTreeSet::from_iter(of_first.map(|(name, _)| name).filter(is_shared));
+
+        let mut votes: BTreeMap<&String, usize> = BTreeMap::new();
         for metadata in profiles() {
-            let choice = metadata.protocols.iter().find(|(name, _)| votes.contains_key(&**name));
-            choice
-                .and_then(|(name, _)| votes.get_mut(&**name))
-                .into_iter()
-                .for_each(|n_votes| *n_votes += 1);
+            if let Some((name, _)) = metadata.protocols.iter().find(|it| shared.contains(&it.0)) {
+                *votes.entry(name).or_default() += 1;
+            }
         }
-        votes
-            .into_iter()
-            .max_by_key(|(_, n_votes)| *n_votes)
-            .map(|(name, _)| name.to_owned())
-            .unwrap_or_default()
+        let winner = votes.into_iter().max_by_key(|(_, n_votes)| *n_votes);
+        winner.map(|(name, _)| name.clone()).unwrap_or_default()
     }
 }
 
@@ -643,10 +612,7 @@ impl<T> Group<T> {
         }
         let old_bytes: usize = self.members.values().map(|member| member.assignment.len()).sum();
         let new_bytes: usize = assignments.iter().map(|(_, bytes)| bytes.len()).sum();
-        if new_bytes > old_bytes + room.for_members {
-            return Err(code::GROUP_MAX_SIZE_REACHED);
-        }
-        Ok(())
+        room.check(Some(old_bytes), new_bytes)
     }
 }
 

@@ -140,7 +140,7 @@ impl World {
         self.group.expire(self.now);
         let (unstored, replies) = self.group.take_output();
         if unstored.is_some() && !can_store {
-            self.group.fail_to_store(replies, code::COORDINATOR_NOT_AVAILABLE, self.now);
+            self.group.fail_to_store(replies, self.now);
             return self.settle(true);
         }
         if unstored.as_ref().is_some_and(Vec::is_empty) {
