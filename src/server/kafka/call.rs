@@ -223,8 +223,6 @@ pub(super) fn partitions<'a>(catalog: &'a Catalog, topic: &LogName) -> Vec<&'a L
 
 /// Returns the names of all topics. The default log isn't listed, because its name isn't a valid topic name in Kafka.
 pub(super) fn topics(catalog: &Catalog) -> impl Iterator<Item = &LogName> {
-    catalog
-        .logs()
-        .map(|log| &log.name)
-        .filter(|name| !name.is_default() && name.topic() == name.as_str())
+    let names = catalog.logs().map(|log| &log.name);
+    names.filter(|name| !name.is_default() && name.topic() == name.as_str())
 }

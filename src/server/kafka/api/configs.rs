@@ -130,12 +130,8 @@ pub(super) async fn alter(
             let only_checks = validate_only
                 || (settings == SettingsChange::default()
                     && definition == DefinitionChange::default());
-            apply(
-                call,
-                TopicChange { definition, ..TopicChange::new(&topic, action) },
-                only_checks,
-            )
-            .await?;
+            let change = TopicChange { definition, ..TopicChange::new(&topic, action) };
+            apply(call, change, only_checks).await?;
             if !only_checks {
                 accepted.warn_if_capped(&topic);
             }

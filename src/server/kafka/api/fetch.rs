@@ -158,13 +158,8 @@ async fn partitions_in_turn(
                 swap_end(catalog, topic, request, &log.as_ref().ok()?.1)
             });
             let swap_end = swap_end.unwrap_or_default();
-            partitions.push(AttemptedPartition {
-                topic,
-                place: partitions.len(),
-                request,
-                log,
-                swap_end,
-            });
+            let place = partitions.len();
+            partitions.push(AttemptedPartition { topic, place, request, log, swap_end });
         }
     }
     partitions

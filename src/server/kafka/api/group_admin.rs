@@ -34,12 +34,8 @@ pub(super) async fn describe(
     for name in groups.names {
         let operations = operations::of_group(call, &name, groups.with_operations);
         if let failed @ Err(_) = call.check_group(&name, Need::SeeGroup) {
-            out.outcome(FailedResource::Group(&name), &failed)
-                .string(&name)
-                .string("")
-                .string("")
-                .string("")
-                .count(0);
+            out.outcome(FailedResource::Group(&name), &failed);
+            out.string(&name).string("").string("").string("").count(0);
         } else {
             describe_group(call, &catalog, &name, out).await;
         }
@@ -71,18 +67,14 @@ fn write_group<T>(out: &mut Writer, name: &str, group: &Group<T>, exists: bool) 
         Phase::Stable => (group.phase.name(), &*group.protocol_type, Some(&*group.protocol)),
         rebalancing => (rebalancing.name(), &*group.protocol_type, None),
     };
-    out.error(code::NONE)
-        .string(name)
-        .string(state)
-        .string(protocol_type)
-        .string(protocol.unwrap_or_default());
+    out.error(code::NONE).string(name).string(state);
+    out.string(protocol_type).string(protocol.unwrap_or_default());
     out.array(&group.members, |out, (id, member)| {
         let metadata = &member.metadata;
         out.string(id).since(4, |out| out.nullable_string(metadata.instance.as_deref()));
         out.string(&metadata.client_id).string(&metadata.host);
-        out.bytes(
-            protocol.and_then(|protocol| metadata.subscription(protocol)).unwrap_or_default(),
-        );
+        let subscription = protocol.and_then(|protocol| metadata.subscription(protocol));
+        out.bytes(subscription.unwrap_or_default());
         out.bytes(protocol.map_or(&[], |_| &member.assignment))
     });
 }
@@ -142,13 +134,10 @@ pub(super) async fn list(call: &Call<'_>, filter: &GroupFilter, out: &mut Writer
     };
 
     out.throttle(1).outcome("all groups", &listed);
-    out.array(
-        listed.unwrap_or_default(),
-        |out, (name, GroupListing { protocol_type, state, group_type })| {
-            out.string(&name).string(&protocol_type);
-            out.since(4, |out| out.string(state)).since(5, |out| out.string(group_type))
-        },
-    );
+    out.array(listed.unwrap_or_default(), |out, (name, group)| {
+        out.string(&name).string(&group.protocol_type);
+        out.since(4, |out| out.string(group.state)).since(5, |out| out.string(group.group_type))
+    });
     Some(())
 }
 

@@ -87,10 +87,8 @@ pub(super) async fn join(call: &Call<'_>, group: &str, mut request: Join, out: &
 pub(super) fn new_member_id(client_id: &str) -> String {
     // The hashes are random, because `RandomState` is seeded by the operating system.
     let [high, low] = [0, 1].map(|half| RandomState::new().hash_one(half));
-    format!(
-        "{}-{high:016x}{low:016x}",
-        &client_id[..client_id.floor_char_boundary(MAX_PREFIX_BYTES)]
-    )
+    let prefix = &client_id[..client_id.floor_char_boundary(MAX_PREFIX_BYTES)];
+    format!("{prefix}-{high:016x}{low:016x}")
 }
 
 fn metadata(call: &Call<'_>, request: &mut Join) -> Result<MemberMetadata, Failure> {
@@ -158,11 +156,8 @@ pub(super) async fn heartbeat(call: &Call<'_>, claim: &Membership, out: &mut Wri
     let group = &claim.group;
     let renewed = async {
         call.check_group(group, Need::UseGroup)?;
-        call.broker
-            .groups
-            .with(group, |group| group.heartbeat(claim, Instant::now()))
-            .await?
-            .map_err(Failure::from)
+        let renew = |group: &mut AnyGroup<_>| group.heartbeat(claim, Instant::now());
+        call.broker.groups.with(group, renew).await?.map_err(Failure::from)
     };
     out.throttle(1).outcome(FailedResource::Group(group), &renewed.await);
 }
@@ -190,12 +185,9 @@ pub(super) async fn leave(call: &Call<'_>, group: &str, members: &[MemberId], ou
         out.outcome(group, &left.and_then(|each| each.into_iter().collect::<Result<(), _>>()));
         return;
     }
-    out.outcome(group, &left).array(
-        members.iter().zip(left.unwrap_or_default()),
-        |out, (member, result)| {
-            out.string(&member.id)
-                .nullable_string(member.instance.as_deref())
-                .outcome(group, &result)
-        },
-    );
+    out.outcome(group, &left);
+    let results = members.iter().zip(left.unwrap_or_default());
+    out.array(results, |out, (member, result)| {
+        out.string(&member.id).nullable_string(member.instance.as_deref()).outcome(group, &result)
+    });
 }

@@ -51,11 +51,9 @@ impl Nodes {
         for broker in brokers {
             // The id is a hash of the node's name, which stays the same when the node is restarted, moved or replaced.
             let id = (extend_checksum(0, broker.name.as_bytes()) >> 1).cast_signed();
-            let address = if endpoint.is_external {
-                broker.addresses.external
-            } else {
-                broker.addresses.internal
-            };
+            let addresses = broker.addresses;
+            let address =
+                if endpoint.is_external { addresses.external } else { addresses.internal };
             if !broker.is_available {
                 nodes.unavailable.insert(id);
             } else if let Some(address) = address {
@@ -117,10 +115,7 @@ impl Nodes {
             quorum: self.quorum(),
             max_timestamp_ahead: call.broker.max_timestamp_ahead(),
             max_record_bytes: backend.limits().max_record_bytes,
-            evicts: backend
-                .table()
-                .bucket()
-                .is_some_and(|served| served.settings.local_age.is_some()),
+            evicts: backend.table().bucket().is_some_and(|it| it.settings.local_age.is_some()),
             is_standalone: self.is_standalone,
         }
     }

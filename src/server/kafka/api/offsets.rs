@@ -38,11 +38,10 @@ pub(super) async fn commit(
     let committed = async {
         call.check_group(&claim.group, Need::UseGroup)?;
         let group = &claim.group;
-        call.broker
-            .groups
-            .commit(group, Some((claim, &topics)), |held| {
-                change_for(call, group, &topics, held, &mut checked)
-            })
+        let claim = Some((claim, &topics));
+        let groups = &call.broker.groups;
+        groups
+            .commit(group, claim, |held| change_for(call, group, &topics, held, &mut checked))
             .await
     };
     let committed = committed.await;
@@ -103,11 +102,8 @@ async fn change_for(
         let topic = topic.and_then(|topic| held.check(name, &*catalog).map(|()| topic));
         for commit in commits {
             let prepared = async {
-                let log = partition_entry(
-                    &catalog,
-                    topic.as_ref().map_err(Failure::clone)?,
-                    commit.index,
-                );
+                let topic = topic.as_ref().map_err(Failure::clone)?;
+                let log = partition_entry(&catalog, topic, commit.index);
                 let log = log.ok_or(code::UNKNOWN_TOPIC_OR_PARTITION)?;
                 call.check_cursor(group, log)?;
                 let commit = &resolve_earliest(call, log, commit).await?;
@@ -122,11 +118,8 @@ async fn change_for(
                 }
 
                 if let Some(update) = &update {
-                    call.set
-                        .backend
-                        .sync_before(&log.name, log.id, update.offset)
-                        .await
-                        .map_err(of_committed_log)?;
+                    let synced = call.set.backend.sync_before(&log.name, log.id, update.offset);
+                    synced.await.map_err(of_committed_log)?;
                 }
                 updates.insert(log.id, (log.name.clone(), log.id, update));
                 Ok(())
@@ -166,13 +159,9 @@ fn is_redundant(call: &Call<'_>, old: Option<&Cursor>, update: &Update) -> bool 
 /// such an offset to have `auto.offset.reset` applied.
 pub(super) fn update_for(group: &str, commit: &Commit) -> Result<Update, Failure> {
     let Ok(offset) = u64::try_from(commit.offset) else { return Ok(None) };
-    let update = CursorUpdate {
-        note: Some(commit.note.clone()),
-        ..CursorUpdate::new(group, Offset(offset))
-    };
-    update
-        .validate()
-        .map_err(|error| code::OFFSET_METADATA_TOO_LARGE.because(error.to_string()))?;
+    let note = Some(commit.note.clone());
+    let update = CursorUpdate { note, ..CursorUpdate::new(group, Offset(offset)) };
+    update.validate().map_err(|it| code::OFFSET_METADATA_TOO_LARGE.because(it.to_string()))?;
     Ok(Some(update))
 }
 
@@ -275,10 +264,8 @@ pub(super) async fn delete(call: &Call<'_>, group: &str, topics: &Topics<i32>, o
     let mut checked = Vec::new();
     let deleted = async {
         call.check_group(group, Need::DeleteGroup)?;
-        call.broker
-            .groups
-            .commit(group, None, |_| deletions(call, group, topics, &mut checked))
-            .await
+        let groups = &call.broker.groups;
+        groups.commit(group, None, |_| deletions(call, group, topics, &mut checked)).await
     };
     let deleted = deleted.await.map(|()| checked);
     for ((topic, _), results) in topics.iter().zip(deleted.iter().flatten()) {

@@ -26,11 +26,9 @@ pub(super) fn count(replicas: &[i32], nodes: &Nodes) -> Result<u16, Failure> {
     if replicas.is_empty() || BTreeSet::from_iter(replicas).len() < replicas.len() {
         return Err(invalid("a partition needs at least one replica, and each on another broker"));
     }
-    if replicas.len() > nodes.voters.len() {
-        return Err(invalid(format!(
-            "only {} nodes vote, and count as replicas",
-            nodes.voters.len()
-        )));
+    let n_voters = nodes.voters.len();
+    if replicas.len() > n_voters {
+        return Err(invalid(format!("only {n_voters} nodes vote, and count as replicas")));
     }
     Ok(replicas.len() as u16)
 }

@@ -215,14 +215,9 @@ impl FetchAttempt {
             return Ok(None);
         }
         let own_limit = request.max_bytes.max(0) as usize;
+        let start = partition.continued(from, bounds.log_start);
         Ok(Some(PlannedRead {
-            read: self.plan(
-                log,
-                partition.continued(from, bounds.log_start),
-                bounds.stable,
-                own_limit,
-                codec,
-            ),
+            read: self.plan(log, start, bounds.stable, own_limit, codec),
             position: from,
             number: *number,
             bounds,
