@@ -2,10 +2,7 @@
 
 use std::fmt;
 
-use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::MetricType;
-
-use super::collectors::{counter, family, gauge};
+use super::collectors::Scrape;
 
 /// A server's use of its bucket at one moment.
 #[derive(Debug, Default)]
@@ -35,46 +32,34 @@ pub(crate) struct WriterStats {
 }
 
 impl BucketStats {
-    pub(super) fn encode(self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    pub(super) fn encode(self, out: &mut Scrape<'_>) -> fmt::Result {
         let BucketStats { requests, writer, n_problems } = self;
         if writer.is_some() || n_problems > 0 {
             let help = "Problems that `proglog bucket status` lists. After an unconfirmed change of `--bucket`, every \
                 node has this metric, even without a bucket";
-            gauge(encoder, "proglog_bucket_problems", help, n_problems as f64)?;
+            out.gauge("proglog_bucket_problems", help, n_problems as f64)?;
         }
 
         let Some(BucketRequests { by_method, n_failed }) = requests else { return Ok(()) };
-        let series = by_method.into_iter().map(|(method, count)| (vec![("method", method)], count));
+        let series =
+            Vec::from_iter(by_method.into_iter().map(|(name, n)| (vec![("method", name)], n)));
         let help = "Requests to the bucket: `get`, `put`, `list` or `delete`. Retries and the further pages of a \
             listing don't count, so the bill may show a few more";
-        family(encoder, ("proglog_bucket_requests", help), series, MetricType::Counter)?;
+        out.counters("proglog_bucket_requests", help, &series, |count| *count)?;
         let help = "Requests to the bucket that have failed after their retries";
-        counter(encoder, "proglog_bucket_failed_requests", help, n_failed as f64)?;
+        out.counter("proglog_bucket_failed_requests", help, n_failed as f64)?;
 
         let Some(writer) = writer else { return Ok(()) };
         let help = "The age of the backup, if anything is known to have changed since; otherwise 0. `+Inf` while it \
             is unknown, as in the first moments after a start or a failover";
         let age = writer.age_seconds.map_or(f64::INFINITY, |seconds| seconds as f64);
-        gauge(encoder, "proglog_bucket_age_seconds", help, age)?;
-        let gauges = [
-            (
-                "proglog_bucket_waiting_bytes",
-                "About the size on the disk of the records that the bucket lacked at the last cycle",
-                writer.waiting_bytes,
-            ),
-            (
-                "proglog_bucket_stored_bytes",
-                "The size of the objects of the current backup, without those that only older states need",
-                writer.stored_bytes,
-            ),
-            (
-                "proglog_bucket_fenced",
-                "1 if the server may not write to its bucket",
-                writer.is_fenced.into(),
-            ),
-        ];
-        gauges
-            .into_iter()
-            .try_for_each(|(name, help, value)| gauge(encoder, name, help, value as f64))
+        out.gauge("proglog_bucket_age_seconds", help, age)?;
+        let help =
+            "About the size on the disk of the records that the bucket lacked at the last cycle";
+        out.gauge("proglog_bucket_waiting_bytes", help, writer.waiting_bytes as f64)?;
+        let help = "The size of the objects of the current backup, without those that only older states need";
+        out.gauge("proglog_bucket_stored_bytes", help, writer.stored_bytes as f64)?;
+        let help = "1 if the server may not write to its bucket";
+        out.flag("proglog_bucket_fenced", help, writer.is_fenced)
     }
 }

@@ -1,17 +1,11 @@
 //! Collectors: metrics whose values other layers know. They are read at each scrape.
 
-use std::borrow::Borrow;
 use std::fmt::{self, Debug, Formatter};
 
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, MetricEncoder, NoLabelSet};
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
-use prometheus_client::metrics::counter::ConstCounter;
-use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::Histogram;
-
-/// Reads a current value.
-pub(super) type Probe<T> = Box<dyn Fn() -> T + Send + Sync>;
 
 /// The offsets and the size of a log at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -31,12 +25,9 @@ pub struct LogFigures {
 /// A collector that calls a function at each scrape.
 pub(super) struct FnCollector<F>(pub(super) F);
 
-impl<F> Collector for FnCollector<F>
-where
-    F: Fn(&mut DescriptorEncoder<'_>) -> fmt::Result + Send + Sync + 'static,
-{
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        (self.0)(&mut encoder)
+impl<F: Fn(&mut Scrape<'_>) -> fmt::Result + Send + Sync + 'static> Collector for FnCollector<F> {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        (self.0)(&mut Scrape(encoder))
     }
 }
 
@@ -46,60 +37,75 @@ impl<F> Debug for FnCollector<F> {
     }
 }
 
-/// Writes one gauge.
-pub(super) fn gauge(
-    encoder: &mut DescriptorEncoder<'_>,
-    name: &str,
-    help: &str,
-    value: f64,
-) -> fmt::Result {
-    // The registry ends the help of other metrics with a full stop, so this one gets one, too.
-    let help = format!("{help}.");
-    let encoder = encoder.encode_descriptor(name, &help, None, MetricType::Gauge)?;
-    ConstGauge::new(value).encode(encoder)
-}
-
-/// Writes one counter. The encoder appends `_total` to its name.
-pub(super) fn counter(
-    encoder: &mut DescriptorEncoder<'_>,
-    name: &str,
-    help: &str,
-    value: f64,
-) -> fmt::Result {
-    let help = format!("{help}.");
-    let encoder = encoder.encode_descriptor(name, &help, None, MetricType::Counter)?;
-    ConstCounter::new(value).encode(encoder)
-}
-
 pub(super) type Labels<'a> = Vec<(&'static str, &'a str)>;
 
-/// Writes a family, unless it has no series.
-pub(super) fn family<'a, L: Borrow<Labels<'a>>>(
-    encoder: &mut DescriptorEncoder<'_>,
-    (name, help): (&str, &str),
-    series: impl Iterator<Item = (L, u64)>,
-    kind: MetricType,
-) -> fmt::Result {
-    let mut series = series.peekable();
-    let help = format!("{help}.");
-    if series.peek().is_none() {
-        return Ok(());
+/// Writes the metrics of a collector.
+pub(super) struct Scrape<'a>(DescriptorEncoder<'a>);
+
+impl Scrape<'_> {
+    pub(super) fn gauge(&mut self, name: &str, help: &str, value: f64) -> fmt::Result {
+        self.gauges(name, help, &[(Labels::new(), value)], |value| Some(*value))
     }
-    let mut encoder = encoder.encode_descriptor(name, &help, None, kind)?;
-    let write = |encoder: &mut MetricEncoder<'_>, value: u64| match kind {
-        MetricType::Counter => encoder.encode_counter::<NoLabelSet, _, u64>(&value, None),
-        _ => encoder.encode_gauge(&(value as f64)),
-    };
-    series.try_for_each(|(labels, value)| {
-        let labels: &Labels<'a> = labels.borrow();
-        match labels.is_empty() {
+
+    /// Writes a gauge that is 1 or 0.
+    pub(super) fn flag(&mut self, name: &str, help: &str, is_set: bool) -> fmt::Result {
+        self.gauge(name, help, is_set.into())
+    }
+
+    /// The encoder appends `_total` to the name of a counter.
+    pub(super) fn counter(&mut self, name: &str, help: &str, value: f64) -> fmt::Result {
+        self.family(name, help, MetricType::Counter, vec![(&Labels::new(), value)], |to, value| {
+            to.encode_counter::<NoLabelSet, _, u64>(&value, None)
+        })
+    }
+
+    /// Writes a gauge for each item that has a value.
+    pub(super) fn gauges<T>(
+        &mut self,
+        name: &str,
+        help: &str,
+        items: &[(Labels<'_>, T)],
+        value: impl Fn(&T) -> Option<f64>,
+    ) -> fmt::Result {
+        let series = items.iter().filter_map(|(labels, it)| Some((labels, value(it)?))).collect();
+        self.family(name, help, MetricType::Gauge, series, |to, value: f64| to.encode_gauge(&value))
+    }
+
+    /// Writes a counter for each item.
+    pub(super) fn counters<T>(
+        &mut self,
+        name: &str,
+        help: &str,
+        items: &[(Labels<'_>, T)],
+        value: impl Fn(&T) -> u64,
+    ) -> fmt::Result {
+        let series = items.iter().map(|(labels, it)| (labels, value(it))).collect();
+        self.family(name, help, MetricType::Counter, series, |to, value: u64| {
+            to.encode_counter::<NoLabelSet, _, u64>(&value, None)
+        })
+    }
+
+    /// Writes nothing if there is no series.
+    fn family<V>(
+        &mut self,
+        name: &str,
+        help: &str,
+        kind: MetricType,
+        series: Vec<(&Labels<'_>, V)>,
+        write: impl Fn(&mut MetricEncoder<'_>, V) -> fmt::Result,
+    ) -> fmt::Result {
+        if series.is_empty() {
+            return Ok(());
+        }
+        // The registry ends the help of other metrics with a full stop, so this one gets one, too.
+        let help = format!("{help}.");
+        let mut encoder = self.0.encode_descriptor(name, &help, None, kind)?;
+        series.into_iter().try_for_each(|(labels, value)| match labels.is_empty() {
             true => write(&mut encoder, value),
             false => write(&mut encoder.encode_family(labels)?, value),
-        }
-    })
+        })
+    }
 }
-
-// The buckets that all histograms of durations share.
 
 /// The buckets' upper bounds in seconds, from the latency of a memory copy to the latency of a failing disk.
 const BOUNDS: [f64; 17] = [
@@ -107,7 +113,7 @@ const BOUNDS: [f64; 17] = [
     2.5, 5.0, 10.0,
 ];
 
-/// Creates a histogram of seconds.
+/// Creates a histogram of seconds. All histograms of durations share their buckets.
 pub(super) fn histogram() -> Histogram {
     Histogram::new(BOUNDS)
 }

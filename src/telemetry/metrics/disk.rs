@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use prometheus_client::encoding::DescriptorEncoder;
-
-use super::collectors::gauge;
+use super::collectors::Scrape;
 
 /// The used and the free space of a file system at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -20,31 +18,15 @@ pub struct DiskFigures {
 }
 
 impl DiskFigures {
-    pub(super) fn encode(self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        gauge(
-            encoder,
-            "proglog_disk_free_bytes",
-            "Bytes that the server's user can still write to the file system of the log",
-            self.free_bytes as f64,
-        )?;
-        gauge(
-            encoder,
-            "proglog_disk_size_bytes",
-            "Size of the file system of the log",
-            self.size_bytes as f64,
-        )?;
-        gauge(
-            encoder,
-            "proglog_disk_used_ratio",
-            "Used fraction of the bytes or of the inodes of the log's file system, whichever is higher",
-            self.used_ratio,
-        )?;
+    pub(super) fn encode(self, out: &mut Scrape<'_>) -> fmt::Result {
+        let help = "Bytes that the server's user can still write to the file system of the log";
+        out.gauge("proglog_disk_free_bytes", help, self.free_bytes as f64)?;
+        let help = "Size of the file system of the log";
+        out.gauge("proglog_disk_size_bytes", help, self.size_bytes as f64)?;
+        let help = "Used fraction of the bytes or of the inodes of the log's file system, whichever is higher";
+        out.gauge("proglog_disk_used_ratio", help, self.used_ratio)?;
         let Some(high_ratio) = self.high_ratio else { return Ok(()) };
-        gauge(
-            encoder,
-            "proglog_disk_high_ratio",
-            "The used fraction at which appends are rejected (`--disk-high`); absent if that is turned off",
-            high_ratio,
-        )
+        let help = "The used fraction at which appends are rejected (`--disk-high`); absent if that is turned off";
+        out.gauge("proglog_disk_high_ratio", help, high_ratio)
     }
 }

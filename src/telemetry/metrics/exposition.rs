@@ -43,26 +43,20 @@ impl ExpositionFormat {
     }
 }
 
-/// The lines of one metric in OpenMetrics: its description and its series.
-pub(super) struct FamilyText<'a> {
-    pub(super) text: &'a str,
-}
-
-impl FamilyText<'_> {
-    /// A counter's name counts with `_total` and without, since the two formats differ in that.
-    pub(super) fn is_named(&self, name: &str) -> bool {
-        let own = self.text.split(' ').nth(2);
-        own == Some(name) || own == Some(name.trim_end_matches("_total"))
-    }
+/// Whether the lines of a family in OpenMetrics are those of this metric. A counter's name counts with `_total` and
+/// without, since the two formats differ in that.
+pub(super) fn is_named(family: &str, name: &str) -> bool {
+    let own = family.split(' ').nth(2);
+    own == Some(name) || own == Some(name.trim_end_matches("_total"))
 }
 
 /// Splits OpenMetrics before each line `# HELP`.
-pub(super) fn families(mut rest: &str) -> impl Iterator<Item = FamilyText<'_>> {
+pub(super) fn families(mut rest: &str) -> impl Iterator<Item = &str> {
     std::iter::from_fn(move || {
         let end = rest.find("\n# HELP ").map_or(rest.len(), |newline| newline + 1);
         let text = &rest[..end];
         rest = &rest[end..];
-        (!text.is_empty()).then_some(FamilyText { text })
+        (!text.is_empty()).then_some(text)
     })
 }
 

@@ -14,15 +14,13 @@ use crate::locks::Mutex;
 /// The counters and histograms of one log.
 #[derive(Clone, Debug)]
 pub struct LogMetrics {
-    pub(super) append_records: Counter,
-    pub(super) append_bytes: Counter,
-    /// Shared by all logs, like the histograms.
-    server: ServerCounters,
+    pub(super) own: Traffic,
+    /// Shared by all logs, like the histograms. The series of single logs don't add up to these counters, since their
+    /// number is limited.
+    server: Traffic,
     append_duration: Histogram,
     fsync_duration: Histogram,
     batch_records: Histogram,
-    pub(super) read_records: Counter,
-    pub(super) read_bytes: Counter,
     read_duration: Histogram,
     recovery_duration: Gauge<f64, std::sync::atomic::AtomicU64>,
     recovery_cut_bytes: Gauge,
@@ -32,22 +30,22 @@ pub struct LogMetrics {
     pub(super) packing: Arc<Mutex<Option<PackFigures>>>,
 }
 
-/// The counters of all logs together. The series of single logs don't add up to them, since their number is limited.
-#[derive(Clone, Debug)]
-struct ServerCounters {
-    append_records: Counter,
-    append_bytes: Counter,
-    read_records: Counter,
-    read_bytes: Counter,
+/// What was appended and read, in one log or in all.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Traffic {
+    pub(super) append_records: Counter,
+    pub(super) append_bytes: Counter,
+    pub(super) read_records: Counter,
+    pub(super) read_bytes: Counter,
 }
 
-impl ServerCounters {
-    fn register(registry: &mut Registry) -> ServerCounters {
+impl Traffic {
+    fn register(registry: &mut Registry) -> Traffic {
         let mut counter = |name: &str, what: &str| {
             let help = format!("{what}, in all logs together");
             registered(registry, &format!("proglog_server_{name}"), &help, Counter::default())
         };
-        ServerCounters {
+        Traffic {
             append_records: counter("append_records", "Records acknowledged"),
             append_bytes: counter("append_bytes", "Bytes of acknowledged records"),
             read_records: counter("read_records", "Records read"),
@@ -117,7 +115,7 @@ impl LogMetrics {
                 "Records in each group commit, which writes all waiting appends together",
                 Histogram::new(exponential_buckets(1.0, 4.0, 9)),
             ),
-            server: ServerCounters::register(registry),
+            server: Traffic::register(registry),
             recovery_duration: registered(
                 registry,
                 "proglog_recovery_duration_seconds",
@@ -136,10 +134,7 @@ impl LogMetrics {
                 "Indexes that were rebuilt when the log was opened; above 0 after a crash",
                 Gauge::default(),
             ),
-            append_records: Counter::default(),
-            append_bytes: Counter::default(),
-            read_records: Counter::default(),
-            read_bytes: Counter::default(),
+            own: Traffic::default(),
             packing: Arc::default(),
             corrupt_records: Counter::default(),
         }
@@ -148,10 +143,7 @@ impl LogMetrics {
     /// The metrics of a named log: counters of its own, and the histograms of all logs.
     pub(crate) fn for_named_log(&self) -> LogMetrics {
         LogMetrics {
-            append_records: Counter::default(),
-            append_bytes: Counter::default(),
-            read_records: Counter::default(),
-            read_bytes: Counter::default(),
+            own: Traffic::default(),
             packing: Arc::default(),
             corrupt_records: Counter::default(),
             ..self.clone()
@@ -160,10 +152,10 @@ impl LogMetrics {
 
     /// Counts batches that are acknowledged together.
     pub fn appended(&self, appends: &Appends) {
-        self.append_records.inc_by(appends.n_records);
+        self.own.append_records.inc_by(appends.n_records);
         self.server.append_records.inc_by(appends.n_records);
         self.server.append_bytes.inc_by(appends.n_bytes);
-        self.append_bytes.inc_by(appends.n_bytes);
+        self.own.append_bytes.inc_by(appends.n_bytes);
         for took in &appends.took {
             self.append_duration.observe(took.as_secs_f64());
         }
@@ -181,8 +173,8 @@ impl LogMetrics {
 
     /// Counts one read, its records and its bytes.
     pub fn read(&self, n_records: u64, n_bytes: u64, took: Duration) {
-        self.read_records.inc_by(n_records);
-        self.read_bytes.inc_by(n_bytes);
+        self.own.read_records.inc_by(n_records);
+        self.own.read_bytes.inc_by(n_bytes);
         self.server.read_records.inc_by(n_records);
         self.server.read_bytes.inc_by(n_bytes);
         self.read_duration.observe(took.as_secs_f64());

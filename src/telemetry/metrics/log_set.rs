@@ -4,14 +4,9 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Debug, Formatter};
 use std::sync::Arc;
 
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::MetricType;
-
-use super::collectors::{Labels, LogFigures, Probe, family, gauge};
+use super::collectors::{Labels, LogFigures, Scrape};
 use super::log::{LogMetrics, PackFigures};
 use super::transactions::TransactionStats;
-use crate::locks::Mutex;
 
 /// The named logs and the cursors of a server at one moment.
 #[derive(Debug, Default)]
@@ -42,13 +37,13 @@ pub(crate) struct AccessStats {
 }
 
 impl AccessStats {
-    fn encode(self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    fn encode(self, out: &mut Scrape<'_>) -> fmt::Result {
         let help = "The stored ACL rules, of at most 10,000";
-        gauge(encoder, "proglog_stored_acl_rules", help, self.n_rules as f64)?;
+        out.gauge("proglog_stored_acl_rules", help, self.n_rules as f64)?;
         let help = "The stored users, of at most 2,500";
-        gauge(encoder, "proglog_stored_users", help, self.n_users as f64)?;
+        out.gauge("proglog_stored_users", help, self.n_users as f64)?;
         let help = "The size of the stored ACL rules and users; additions fail beyond 2 MiB";
-        gauge(encoder, "proglog_stored_access_bytes", help, self.n_bytes as f64)
+        out.gauge("proglog_stored_access_bytes", help, self.n_bytes as f64)
     }
 }
 
@@ -60,6 +55,12 @@ pub(crate) struct NamedLogStats {
     /// The offsets from the stable one to the end. `None` if the log has never been in a transaction.
     pub(crate) n_unstable: Option<u64>,
     pub(crate) metrics: Option<Arc<LogMetrics>>,
+}
+
+impl NamedLogStats {
+    fn labels(&self) -> Labels<'_> {
+        vec![("log", &*self.name)]
+    }
 }
 
 #[derive(Debug)]
@@ -81,11 +82,14 @@ pub(crate) struct GroupStats {
     pub(crate) is_behind_retention: Option<bool>,
 }
 
+/// Reads a current value.
+type Probe<T> = Box<dyn Fn() -> Option<T> + Send + Sync>;
+
 /// Where the values come from, once the logs are open.
 #[derive(Default)]
 pub(super) struct LogProbes {
-    pub(super) default: Option<Probe<Option<LogFigures>>>,
-    pub(super) set: Option<Probe<Option<LogSetStats>>>,
+    pub(super) default: Option<Probe<LogFigures>>,
+    pub(super) set: Option<Probe<LogSetStats>>,
 }
 
 impl Debug for LogProbes {
@@ -94,225 +98,136 @@ impl Debug for LogProbes {
     }
 }
 
-#[derive(Debug)]
-pub(super) struct LogCollector {
-    pub(super) default: LogMetrics,
-    pub(super) probes: Arc<Mutex<LogProbes>>,
-}
+impl LogProbes {
+    pub(super) fn encode(&self, of_default: &LogMetrics, out: &mut Scrape<'_>) -> fmt::Result {
+        let default = self.default.as_ref().and_then(|probe| probe());
+        let set = self.set.as_ref().and_then(|probe| probe());
 
-type Family<T, Value = u64> = (&'static str, &'static str, fn(&T) -> Value);
-
-const COUNTERS: [Family<LogMetrics>; 5] = [
-    ("proglog_append_records", "Records acknowledged", |log| log.append_records.get()),
-    ("proglog_append_bytes", "Bytes of values, keys and headers of acknowledged records", |log| {
-        log.append_bytes.get()
-    }),
-    ("proglog_read_records", "Records read", |log| log.read_records.get()),
-    ("proglog_read_bytes", "Bytes of values, keys and headers of records read", |log| {
-        log.read_bytes.get()
-    }),
-    (
-        "proglog_corrupt_records",
-        "Damaged places found when the log was opened, plus reads of damaged records. `proglog verify` lists them",
-        |log| log.corrupt_records.get(),
-    ),
-];
-
-const GAUGES: [Family<LogFigures>; 4] = [
-    ("proglog_lowest_offset", "The offset of the oldest record that is still kept", |log| {
-        log.lowest_offset
-    }),
-    (
-        "proglog_next_offset",
-        "The offset the next append will get. While a transaction is open, `info` shows the lower stable offset",
-        |log| log.next_offset,
-    ),
-    ("proglog_segments", "Segments of the log", |log| log.n_segments),
-    (
-        "proglog_store_bytes",
-        "Bytes of records in the store files, as they are encoded on disk",
-        |log| log.store_bytes,
-    ),
-];
-
-const PACKING: [(Family<PackFigures, Option<u64>>, MetricType); 5] = [
-    (
-        (
-            "proglog_pack_backlog_bytes",
-            "Bytes that wait for compression or compaction, and don't count towards the size limit yet. It is 0 unless \
-             the log exceeds that limit, and packing fails or they exceed both 32 MiB and half of the limit",
-            |log| Some(log.backlog_bytes),
-        ),
-        MetricType::Gauge,
-    ),
-    (
-        (
-            "proglog_pack_dirty_bytes",
-            "Bytes that wait for compaction or, if the log is only compressed, for compression",
-            |log| Some(log.dirty_bytes),
-        ),
-        MetricType::Gauge,
-    ),
-    (
-        (
-            "proglog_pack_saved_bytes",
-            "How many more bytes the records in packs would take in plain segments",
-            |log| Some(log.saved_bytes),
-        ),
-        MetricType::Gauge,
-    ),
-    (
-        ("proglog_pack_last_pass_timestamp_seconds", "When the newest pack was written", |log| {
-            Some(log.last_pass_us? / 1_000_000)
-        }),
-        MetricType::Gauge,
-    ),
-    (
-        ("proglog_pack_failures", "Failed attempts to compact or compress the log", |log| {
-            Some(log.n_failures)
-        }),
-        MetricType::Counter,
-    ),
-];
-
-const CURSORS: [Family<CursorStats>; 2] = [
-    ("proglog_cursor_offset", "The next offset that a cursor reads", |cursor| cursor.offset),
-    (
-        "proglog_cursor_lag_records",
-        "Consumer lag: records from a cursor to the end of its log",
-        |cursor| cursor.lag_records,
-    ),
-];
-
-const GROUPS: [Family<GroupStats, Option<u64>>; 2] = [
-    (
-        "proglog_group_lag_records",
-        "Records of a topic that a consumer group has yet to read; absent while one of its partitions can't be read",
-        |group| group.lag_records,
-    ),
-    (
-        "proglog_group_behind_retention",
-        "1 if records of a topic were removed before a consumer group had read them",
-        |group| group.is_behind_retention.map(u64::from),
-    ),
-];
-
-impl Collector for LogCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let probes = self.probes.lock();
-        let default = probes.default.as_ref().and_then(|probe| probe());
-        let set = probes.set.as_ref().and_then(|probe| probe());
-        let named = set.iter().flat_map(|set| &set.logs);
-        let named =
-            named.map(|log| (vec![("log", &*log.name)], log.figures, log.metrics.as_deref()));
-        let logs: Vec<_> =
-            [(Vec::new(), default, Some(&self.default))].into_iter().chain(named).collect();
-
-        for (name, help, value) in COUNTERS {
-            let series =
-                logs.iter().filter_map(|(labels, _, metrics)| Some((labels, value((*metrics)?))));
-            family(&mut encoder, (name, help), series, MetricType::Counter)?;
-        }
-        for (name, help, value) in GAUGES {
-            let series = logs
-                .iter()
-                .filter_map(|(labels, figures, _)| Some((labels, value(figures.as_ref()?))));
-            family(&mut encoder, (name, help), series, MetricType::Gauge)?;
+        let mut metrics = vec![(Labels::new(), of_default)];
+        let mut figures = Vec::from_iter(default.map(|it| (Labels::new(), Some(it))));
+        for log in set.iter().flat_map(|set| &set.logs) {
+            metrics.extend(log.metrics.as_deref().map(|it| (log.labels(), it)));
+            figures.push((log.labels(), log.figures));
         }
 
-        let packed = logs
-            .iter()
-            .filter_map(|(labels, _, metrics)| Some((labels, (*(*metrics)?.packing.lock())?)));
-        encode_packing(&mut encoder, &Vec::from_iter(packed))?;
-
-        let known =
-            logs.iter().filter(|(labels, figures, _)| figures.is_some() || !labels.is_empty());
-        let series = known.map(|(labels, figures, _)| {
-            (labels, figures.is_some_and(|log| log.is_writable).into())
-        });
+        encode_counters(out, &metrics)?;
+        encode_figures(out, &figures)?;
+        let packed =
+            metrics.into_iter().filter_map(|(labels, it)| Some((labels, (*it.packing.lock())?)));
+        encode_packing(out, &Vec::from_iter(packed))?;
         let help = "1 if appends are accepted. 0 if the log is damaged, a write has failed, the disk is full or \
             nearly full, or the server is stopping; `/readyz` gives the reason";
-        family(&mut encoder, ("proglog_writable", help), series, MetricType::Gauge)?;
+        out.gauges("proglog_writable", help, &figures, |log| {
+            Some(log.is_some_and(|it| it.is_writable).into())
+        })?;
 
-        set.as_ref().map_or(Ok(()), |set| encode_set(&mut encoder, set))
+        set.as_ref().map_or(Ok(()), |set| encode_set(out, set))
     }
 }
 
-fn encode_packing(
-    encoder: &mut DescriptorEncoder<'_>,
-    logs: &[(&Labels<'_>, PackFigures)],
-) -> fmt::Result {
-    PACKING.into_iter().try_for_each(|((name, help, value), kind)| {
-        let series = logs.iter().filter_map(|(labels, figures)| Some((*labels, value(figures)?)));
-        family(encoder, (name, help), series, kind)
-    })
+fn encode_counters(out: &mut Scrape<'_>, logs: &[(Labels<'_>, &LogMetrics)]) -> fmt::Result {
+    let help = "Records acknowledged";
+    out.counters("proglog_append_records", help, logs, |it| it.own.append_records.get())?;
+    let help = "Bytes of values, keys and headers of acknowledged records";
+    out.counters("proglog_append_bytes", help, logs, |it| it.own.append_bytes.get())?;
+    let help = "Records read";
+    out.counters("proglog_read_records", help, logs, |it| it.own.read_records.get())?;
+    let help = "Bytes of values, keys and headers of records read";
+    out.counters("proglog_read_bytes", help, logs, |it| it.own.read_bytes.get())?;
+    let help = "Damaged places found when the log was opened, plus reads of damaged records. `proglog verify` \
+        lists them";
+    out.counters("proglog_corrupt_records", help, logs, |it| it.corrupt_records.get())
 }
 
-fn encode_set(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
-    gauge(encoder, "proglog_logs", "Named logs", set.n_logs as f64)?;
-    gauge(encoder, "proglog_open_logs", "Named logs whose files are open", set.n_open as f64)?;
+fn encode_figures(out: &mut Scrape<'_>, logs: &[(Labels<'_>, Option<LogFigures>)]) -> fmt::Result {
+    let help = "The offset of the oldest record that is still kept";
+    out.gauges("proglog_lowest_offset", help, logs, |log| log.map(|it| it.lowest_offset as f64))?;
+    let help = "The offset the next append will get. While a transaction is open, `info` shows the lower stable offset";
+    out.gauges("proglog_next_offset", help, logs, |log| log.map(|it| it.next_offset as f64))?;
+    let help = "Segments of the log";
+    out.gauges("proglog_segments", help, logs, |log| log.map(|it| it.n_segments as f64))?;
+    let help = "Bytes of records in the store files, as they are encoded on disk";
+    out.gauges("proglog_store_bytes", help, logs, |log| log.map(|it| it.store_bytes as f64))
+}
+
+fn encode_packing(out: &mut Scrape<'_>, logs: &[(Labels<'_>, PackFigures)]) -> fmt::Result {
+    let help = "Bytes that wait for compression or compaction, and don't count towards the size limit yet. It is 0 \
+        unless the log exceeds that limit, and packing fails or they exceed both 32 MiB and half of the limit";
+    out.gauges("proglog_pack_backlog_bytes", help, logs, |it| Some(it.backlog_bytes as f64))?;
+    let help = "Bytes that wait for compaction or, if the log is only compressed, for compression";
+    out.gauges("proglog_pack_dirty_bytes", help, logs, |it| Some(it.dirty_bytes as f64))?;
+    let help = "How many more bytes the records in packs would take in plain segments";
+    out.gauges("proglog_pack_saved_bytes", help, logs, |it| Some(it.saved_bytes as f64))?;
+    let help = "When the newest pack was written";
+    out.gauges("proglog_pack_last_pass_timestamp_seconds", help, logs, |it| {
+        Some((it.last_pass_us? / 1_000_000) as f64)
+    })?;
+    let help = "Failed attempts to compact or compress the log";
+    out.counters("proglog_pack_failures", help, logs, |it| it.n_failures)
+}
+
+fn encode_set(out: &mut Scrape<'_>, set: &LogSetStats) -> fmt::Result {
+    out.gauge("proglog_logs", "Named logs", set.n_logs as f64)?;
+    out.gauge("proglog_open_logs", "Named logs whose files are open", set.n_open as f64)?;
     let help = "The memory in which logs remember idempotency keys and producers. Above 256 MiB, the server unloads \
         the tables that have been idle for a minute, and warns if that isn't enough";
-    gauge(encoder, "proglog_producer_table_bytes", help, set.producer_table_bytes as f64)?;
+    out.gauge("proglog_producer_table_bytes", help, set.producer_table_bytes as f64)?;
     let help = "1 if the catalog can't be read, which stops named logs, cursors and retention";
-    gauge(encoder, "proglog_catalog_damaged", help, u8::from(set.is_catalog_damaged).into())?;
+    out.flag("proglog_catalog_damaged", help, set.is_catalog_damaged)?;
     if let Some((n_bytes, max_bytes)) = set.catalog_bytes {
         let help = "The size of the catalog of logs, cursors and groups";
-        gauge(encoder, "proglog_catalog_bytes", help, n_bytes as f64)?;
+        out.gauge("proglog_catalog_bytes", help, n_bytes as f64)?;
         let help = "The limit on the size of the catalog";
-        gauge(encoder, "proglog_catalog_limit_bytes", help, max_bytes as f64)?;
+        out.gauge("proglog_catalog_limit_bytes", help, max_bytes as f64)?;
     }
     if let Some(access) = set.access {
-        access.encode(encoder)?;
+        access.encode(out)?;
     }
-    encode_restores(encoder, &set.restores)?;
-    encode_transactions(encoder, set)?;
-    encode_groups(encoder, &set.groups)?;
-    let labels = set.cursors.iter().map(|cursor| {
-        let log = cursor.log.as_deref().map(|log| ("log", log));
-        log.into_iter().chain([("cursor", &*cursor.name)]).collect()
-    });
-    let labels: Vec<Labels<'_>> = labels.collect();
-    CURSORS.into_iter().try_for_each(|(name, help, value)| {
-        family(
-            encoder,
-            (name, help),
-            labels.iter().zip(set.cursors.iter().map(value)),
-            MetricType::Gauge,
-        )
-    })
+    encode_restores(out, &set.restores)?;
+    encode_transactions(out, set)?;
+    encode_groups(out, &set.groups)?;
+    encode_cursors(out, &set.cursors)
 }
 
-fn encode_restores(encoder: &mut DescriptorEncoder<'_>, restores: &[(String, u64)]) -> fmt::Result {
-    let series = restores.iter().map(|(topic, n_bytes)| (vec![("topic", &**topic)], *n_bytes));
+fn encode_cursors(out: &mut Scrape<'_>, cursors: &[CursorStats]) -> fmt::Result {
+    let cursors = &Vec::from_iter(cursors.iter().map(|cursor| {
+        let log = cursor.log.as_deref().map(|log| ("log", log));
+        (Vec::from_iter(log.into_iter().chain([("cursor", &*cursor.name)])), cursor)
+    }));
+    let help = "The next offset that a cursor reads";
+    out.gauges("proglog_cursor_offset", help, cursors, |it| Some(it.offset as f64))?;
+    let help = "Consumer lag: records from a cursor to the end of its log";
+    out.gauges("proglog_cursor_lag_records", help, cursors, |it| Some(it.lag_records as f64))
+}
+
+fn encode_restores(out: &mut Scrape<'_>, restores: &[(String, u64)]) -> fmt::Result {
+    let sizes = Vec::from_iter(restores.iter().map(|(topic, n)| (vec![("topic", &**topic)], *n)));
     let help = "The size of a topic that is hidden until `topics restore` has finished. If that command no longer \
         runs, repeat it, or free the space with its flag `--cancel`";
-    family(encoder, ("proglog_unfinished_restore_bytes", help), series, MetricType::Gauge)
+    out.gauges("proglog_unfinished_restore_bytes", help, &sizes, |n_bytes| Some(*n_bytes as f64))
 }
 
-fn encode_transactions(encoder: &mut DescriptorEncoder<'_>, set: &LogSetStats) -> fmt::Result {
-    set.transactions.iter().try_for_each(|transactions| transactions.encode(encoder))?;
-    let series =
-        set.logs.iter().filter_map(|log| Some((vec![("log", &*log.name)], log.n_unstable?)));
+fn encode_transactions(out: &mut Scrape<'_>, set: &LogSetStats) -> fmt::Result {
+    set.transactions.iter().try_for_each(|transactions| transactions.encode(out))?;
+    let logs = Vec::from_iter(set.logs.iter().map(|log| (log.labels(), log)));
     let help = "Records from the stable offset to the end, which can't be read until a transaction ends. A log has \
         this series only once it has been in a transaction";
-    family(encoder, ("proglog_unstable_records", help), series, MetricType::Gauge)
+    out.gauges("proglog_unstable_records", help, &logs, |log| Some(log.n_unstable? as f64))
 }
 
-fn encode_groups(encoder: &mut DescriptorEncoder<'_>, groups: &[GroupStats]) -> fmt::Result {
-    let labels = groups.iter().map(|it| vec![("group", &*it.group), ("topic", &*it.topic)]);
-    let labels: Vec<Labels<'_>> = labels.collect();
-    for (name, help, value) in GROUPS {
-        let series =
-            labels.iter().zip(groups).filter_map(|(labels, it)| Some((labels, value(it)?)));
-        family(encoder, (name, help), series, MetricType::Gauge)?;
-    }
+fn encode_groups(out: &mut Scrape<'_>, groups: &[GroupStats]) -> fmt::Result {
+    let topics = groups.iter().map(|it| (vec![("group", &*it.group), ("topic", &*it.topic)], it));
+    let topics = &Vec::from_iter(topics);
+    let help = "Records of a topic that a consumer group has yet to read; absent while one of its partitions \
+        can't be read";
+    out.gauges("proglog_group_lag_records", help, topics, |it| Some(it.lag_records? as f64))?;
+    let help = "1 if records of a topic were removed before a consumer group had read them";
+    out.gauges("proglog_group_behind_retention", help, topics, |it| {
+        it.is_behind_retention.map(f64::from)
+    })?;
+
     let members = groups.iter().map(|it| (vec![("group", &*it.group)], it.n_members));
-    let series = BTreeMap::from_iter(members).into_iter();
-    family(
-        encoder,
-        ("proglog_group_members", "Members of a consumer group"),
-        series,
-        MetricType::Gauge,
-    )
+    let members = &Vec::from_iter(BTreeMap::from_iter(members));
+    let help = "Members of a consumer group";
+    out.gauges("proglog_group_members", help, members, |n| Some(*n as f64))
 }

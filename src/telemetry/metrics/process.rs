@@ -3,12 +3,10 @@
 use std::time::{SystemTime, UNIX_EPOCH};
 use std::{fmt, fs};
 
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::DescriptorEncoder;
 use rustix::param::{clock_ticks_per_second, page_size};
 use rustix::process::{Resource, getrlimit};
 
-use super::collectors::{counter, gauge};
+use super::collectors::Scrape;
 use crate::locks::Mutex;
 use crate::platform::uptime;
 
@@ -31,31 +29,36 @@ struct Stat {
     resident_bytes: f64,
 }
 
-impl Collector for ProcessCollector {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let encoder = &mut encoder;
+impl ProcessCollector {
+    pub(super) fn encode(&self, out: &mut Scrape<'_>) -> fmt::Result {
         if let Some(stat) = fs::read_to_string("/proc/self/stat").ok().as_deref().and_then(parse) {
-            counter(encoder, "process_cpu_seconds", "User and system CPU time", stat.cpu_seconds)?;
-            gauge(
-                encoder,
-                "process_resident_memory_bytes",
-                "Resident memory",
-                stat.resident_bytes,
-            )?;
+            out.counter("process_cpu_seconds", "User and system CPU time", stat.cpu_seconds)?;
+            out.gauge("process_resident_memory_bytes", "Resident memory", stat.resident_bytes)?;
             if let Some(seconds) = self.started(stat.start_seconds) {
                 let help = "When the process was started, in seconds since 1970";
-                gauge(encoder, "process_start_time_seconds", help, seconds)?;
+                out.gauge("process_start_time_seconds", help, seconds)?;
             }
         }
         if let Ok(files) = fs::read_dir("/proc/self/fd") {
             // One of the file descriptors is open only for this listing.
             let n_open = files.count().saturating_sub(1) as f64;
-            gauge(encoder, "process_open_fds", "Open file descriptors", n_open)?;
+            out.gauge("process_open_fds", "Open file descriptors", n_open)?;
         }
         let max = getrlimit(Resource::Nofile).current;
         max.map_or(Ok(()), |max| {
-            gauge(encoder, "process_max_fds", "Limit on open file descriptors", max as f64)
+            out.gauge("process_max_fds", "Limit on open file descriptors", max as f64)
         })
+    }
+
+    /// Computes when the process was started, in seconds since 1970, from the system's uptime at that time.
+    fn started(&self, start_uptime: f64) -> Option<f64> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?.as_secs_f64();
+        let computed = now - (uptime()?.as_secs_f64() - start_uptime);
+        let mut shown = self.shown_start.lock();
+        if shown.is_none_or(|shown| (shown - computed).abs() >= MIN_START_CHANGE) {
+            *shown = Some(computed);
+        }
+        *shown
     }
 }
 
@@ -71,19 +74,6 @@ fn parse(stat: &str) -> Option<Stat> {
         start_seconds: field(22)? / ticks,
         resident_bytes: field(24)? * page_size() as f64,
     })
-}
-
-impl ProcessCollector {
-    /// Computes when the process was started, in seconds since 1970, from the system's uptime at that time.
-    fn started(&self, start_uptime: f64) -> Option<f64> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?.as_secs_f64();
-        let computed = now - (uptime()?.as_secs_f64() - start_uptime);
-        let mut shown = self.shown_start.lock();
-        if shown.is_none_or(|shown| (shown - computed).abs() >= MIN_START_CHANGE) {
-            *shown = Some(computed);
-        }
-        *shown
-    }
 }
 
 #[cfg(test)]

@@ -3,11 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
-use prometheus_client::metrics::MetricType;
-use prometheus_client::metrics::gauge::ConstGauge;
-
-use super::collectors::{counter, gauge};
+use super::collectors::Scrape;
 
 /// A node's Raft status at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -53,88 +49,43 @@ pub struct LagFigures {
 }
 
 impl RaftFigures {
-    pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
-        let mut put = |name, help, value| gauge(encoder, name, help, value as f64);
-        put(
-            "proglog_raft_is_leader",
-            "1 if this node is the leader and hasn't lost its quorum",
-            u64::from(self.is_leader),
-        )?;
-        put("proglog_raft_term", "Raft term, which rises with each election", self.term)?;
-        put(
-            "proglog_raft_commit_offset",
-            "The offset after the last record of the default log that this node has applied",
-            self.commit_offset,
-        )?;
-        put(
+    pub(super) fn encode(&self, out: &mut Scrape<'_>) -> fmt::Result {
+        let help = "1 if this node is the leader and hasn't lost its quorum";
+        out.flag("proglog_raft_is_leader", help, self.is_leader)?;
+        let help = "Raft term, which rises with each election";
+        out.gauge("proglog_raft_term", help, self.term as f64)?;
+        let help = "The offset after the last record of the default log that this node has applied";
+        out.gauge("proglog_raft_commit_offset", help, self.commit_offset as f64)?;
+        let help = "Bytes of values, keys and headers that await a quorum, on the leader";
+        out.gauge(
             "proglog_raft_proposals_pending_bytes",
-            "Bytes of values, keys and headers that await a quorum, on the leader",
-            self.proposals_pending_bytes,
+            help,
+            self.proposals_pending_bytes as f64,
         )?;
-        put(
-            "proglog_raft_quorum_reachable",
-            "1 if this node has reached a quorum within the last 5 s",
-            u64::from(self.is_quorum_reachable),
-        )?;
+        let help = "1 if this node has reached a quorum within the last 5 s";
+        out.flag("proglog_raft_quorum_reachable", help, self.is_quorum_reachable)?;
 
-        counter(
-            encoder,
-            "proglog_raft_leader_changes",
-            "Leader changes that this node has seen, including re-elections of the same leader",
-            self.n_leader_changes as f64,
-        )?;
-
+        let help =
+            "Leader changes that this node has seen, including re-elections of the same leader";
+        out.counter("proglog_raft_leader_changes", help, self.n_leader_changes as f64)?;
         let help = "Nodes that have diverged: they have executed something other than this node or the quorum";
-        gauge(encoder, "proglog_raft_diverged_nodes", help, self.n_diverged as f64)?;
-
-        encode_peers(encoder, &self.peers)
+        out.gauge("proglog_raft_diverged_nodes", help, self.n_diverged as f64)?;
+        encode_peers(out, &self.peers)
     }
 }
 
-fn encode_peers(encoder: &mut DescriptorEncoder<'_>, peers: &[PeerFigures]) -> fmt::Result {
-    let mut put = |name, help, value: &dyn Fn(&PeerFigures) -> Option<f64>| {
-        peer_gauge(encoder, name, help, peers, value)
-    };
-    put(
-        "proglog_raft_last_contact_seconds",
-        "Time since the last contact with a peer, or since the start if there was none",
-        &|peer| Some(peer.last_contact.as_secs_f64()),
-    )?;
-    put(
-        "proglog_raft_peer_shut_out",
-        "1 if a peer is fenced (excluded), because its disk has lost data that it had acknowledged",
-        &|peer| Some(f64::from(u8::from(peer.is_shut_out))),
-    )?;
-    put(
-        "proglog_raft_peer_lag_records",
-        "On the leader: records of all logs that a peer hasn't acknowledged yet",
-        &|peer| Some(peer.lag?.n_records as f64),
-    )?;
-    put(
-        "proglog_raft_peer_lag_bytes",
-        "On the leader: bytes of the write-ahead log that a peer lacks, including those that the leader has purged \
-         since it started. Compressed entries count with their compressed size",
-        &|peer| Some(peer.lag?.store_bytes as f64),
-    )
-}
-
-/// Writes one gauge for each peer that has a value.
-fn peer_gauge(
-    encoder: &mut DescriptorEncoder<'_>,
-    name: &str,
-    help: &str,
-    peers: &[PeerFigures],
-    value: &dyn Fn(&PeerFigures) -> Option<f64>,
-) -> fmt::Result {
-    let values = peers.iter().filter_map(|peer| Some((&*peer.name, value(peer)?)));
-    let values: Vec<(&str, f64)> = values.collect();
-    if values.is_empty() {
-        return Ok(());
-    }
-    let help = format!("{help}.");
-    let mut encoder = encoder.encode_descriptor(name, &help, None, MetricType::Gauge)?;
-    for (peer, value) in values {
-        ConstGauge::new(value).encode(encoder.encode_family(&[("peer", peer)])?)?;
-    }
-    Ok(())
+fn encode_peers(out: &mut Scrape<'_>, peers: &[PeerFigures]) -> fmt::Result {
+    let peers = &Vec::from_iter(peers.iter().map(|peer| (vec![("peer", &*peer.name)], peer)));
+    let help = "Time since the last contact with a peer, or since the start if there was none";
+    out.gauges("proglog_raft_last_contact_seconds", help, peers, |it| {
+        Some(it.last_contact.as_secs_f64())
+    })?;
+    let help =
+        "1 if a peer is fenced (excluded), because its disk has lost data that it had acknowledged";
+    out.gauges("proglog_raft_peer_shut_out", help, peers, |it| Some(it.is_shut_out.into()))?;
+    let help = "On the leader: records of all logs that a peer hasn't acknowledged yet";
+    out.gauges("proglog_raft_peer_lag_records", help, peers, |it| Some(it.lag?.n_records as f64))?;
+    let help = "On the leader: bytes of the write-ahead log that a peer lacks, including those that the leader has \
+        purged since it started. Compressed entries count with their compressed size";
+    out.gauges("proglog_raft_peer_lag_bytes", help, peers, |it| Some(it.lag?.store_bytes as f64))
 }

@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{fmt, thread};
 
-use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, text};
+use prometheus_client::encoding::text;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
@@ -13,12 +12,12 @@ use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use super::bucket::BucketStats;
-use super::collectors::{FnCollector, LogFigures, counter, gauge};
+use super::collectors::{FnCollector, LogFigures, Scrape};
 use super::disk::DiskFigures;
-use super::exposition::{ExpositionFormat, families};
+use super::exposition::{ExpositionFormat, families, is_named};
 use super::health::HealthStats;
 use super::log::LogMetrics;
-use super::log_set::{LogCollector, LogProbes, LogSetStats};
+use super::log_set::{LogProbes, LogSetStats};
 use super::process::ProcessCollector;
 use super::raft::RaftFigures;
 use super::requests::RequestMetrics;
@@ -54,15 +53,19 @@ impl Metrics {
     pub fn new() -> Metrics {
         let mut registry = Registry::default();
         let log = LogMetrics::register(&mut registry);
-        let probes = Arc::<Mutex<LogProbes>>::default();
-        let collector = LogCollector { default: log.clone(), probes: Arc::clone(&probes) };
-        let logs = MetricsPart::new(Registry::default());
-        logs.collect(collector);
         let requests = RequestMetrics::register(&mut registry);
         register_build(&mut registry);
-        registry.register_collector(Box::new(ProcessCollector::default()));
+        let in_memory = MetricsPart::new(registry);
+        let process = ProcessCollector::default();
+        in_memory.watch(move |out| process.encode(out));
+
+        let logs = MetricsPart::new(Registry::default());
+        let probes = Arc::<Mutex<LogProbes>>::default();
+        let watched = Arc::clone(&probes);
+        let of_default = log.clone();
+        logs.watch(move |out| watched.lock().encode(&of_default, out));
         let disk = MetricsPart::new(Registry::default());
-        Metrics { log, requests, in_memory: MetricsPart::new(registry), disk, logs, probes }
+        Metrics { log, requests, in_memory, disk, logs, probes }
     }
 
     /// Writes all metrics as text. Reads those that aren't counted, which may block on the file system.
@@ -81,7 +84,7 @@ impl Metrics {
         let deadline = Instant::now() + DISK_TIMEOUT;
         let mut rendered = self.in_memory.read().await?;
         for part in [&self.disk, &self.logs] {
-            let is_found = |name: &String| families(&rendered).any(|family| family.is_named(name));
+            let is_found = |name: &String| families(&rendered).any(|it| is_named(it, name));
             if names.is_empty() || !names.iter().all(is_found) {
                 let text = part.read_until(deadline).await;
                 rendered.push_str(&text);
@@ -90,9 +93,8 @@ impl Metrics {
         if names.is_empty() {
             return Some(format.finish(rendered));
         }
-        let named =
-            families(&rendered).filter(|family| names.iter().any(|name| family.is_named(name)));
-        Some(format.finish(named.map(|family| family.text).collect()))
+        let named = families(&rendered).filter(|it| names.iter().any(|name| is_named(it, name)));
+        Some(format.finish(named.collect()))
     }
 
     /// Exports a log's statistics while there are any. Call each `watch_` method once for a server.
@@ -110,17 +112,17 @@ impl Metrics {
 
     /// Exports a file system's statistics while there are any.
     pub fn watch_disk(&self, stats: impl Fn() -> Option<DiskFigures> + Send + Sync + 'static) {
-        self.disk.watch(move |encoder| stats().map_or(Ok(()), |stats| stats.encode(encoder)));
+        self.disk.watch(move |out| stats().map_or(Ok(()), |stats| stats.encode(out)));
     }
 
     /// Exports the statistics of a server's bucket.
     pub(crate) fn watch_bucket(&self, stats: impl Fn() -> BucketStats + Send + Sync + 'static) {
-        self.in_memory.watch(move |encoder| stats().encode(encoder));
+        self.in_memory.watch(move |out| stats().encode(out));
     }
 
     /// Exports a node's Raft status while it belongs to a cluster.
     pub fn watch_raft(&self, stats: impl Fn() -> Option<RaftFigures> + Send + Sync + 'static) {
-        self.in_memory.watch(move |encoder| stats().map_or(Ok(()), |stats| stats.encode(encoder)));
+        self.in_memory.watch(move |out| stats().map_or(Ok(()), |stats| stats.encode(out)));
     }
 
     /// Exports the numbers of unauthorized and unauthenticated requests.
@@ -129,12 +131,12 @@ impl Metrics {
         denied: impl Fn() -> u64 + Send + Sync + 'static,
         unauthenticated: impl Fn() -> u64 + Send + Sync + 'static,
     ) {
-        self.in_memory.watch(move |encoder| {
+        self.in_memory.watch(move |out| {
             let help = "Requests that the ACL has denied; absent without an ACL";
-            counter(encoder, "proglog_denied", help, denied() as f64)?;
+            out.counter("proglog_denied", help, denied() as f64)?;
             let help =
                 "Requests rejected for lack of valid credentials; absent without authentication";
-            counter(encoder, "proglog_unauthenticated", help, unauthenticated() as f64)
+            out.counter("proglog_unauthenticated", help, unauthenticated() as f64)
         });
     }
 
@@ -160,14 +162,13 @@ impl Metrics {
     /// Exports how many lines of the server's log were dropped.
     pub(crate) fn watch_dropped_lines(&self, n_lines: fn() -> u64) {
         let help = "Lines of the server's log that were dropped, since standard error wasn't read fast enough";
-        self.in_memory.watch(move |encoder| {
-            counter(encoder, "proglog_dropped_log_lines", help, n_lines() as f64)
-        });
+        self.in_memory
+            .watch(move |out| out.counter("proglog_dropped_log_lines", help, n_lines() as f64));
     }
 
     /// Exports what a server knows about its own health.
     pub(crate) fn watch_health(&self, stats: impl Fn() -> HealthStats + Send + Sync + 'static) {
-        self.in_memory.watch(move |encoder| stats().encode(encoder));
+        self.in_memory.watch(move |out| stats().encode(out));
     }
 
     /// Exports the statistics of the schema registry while there are any.
@@ -175,7 +176,7 @@ impl Metrics {
         &self,
         stats: impl Fn() -> Option<RegistryStats> + Send + Sync + 'static,
     ) {
-        self.in_memory.watch(move |encoder| stats().map_or(Ok(()), |stats| stats.encode(encoder)));
+        self.in_memory.watch(move |out| stats().map_or(Ok(()), |stats| stats.encode(out)));
     }
 
     fn watch_expiry(
@@ -184,10 +185,10 @@ impl Metrics {
         help: &'static str,
         expires: impl Fn() -> Option<SystemTime> + Send + Sync + 'static,
     ) {
-        self.in_memory.watch(move |encoder| {
+        self.in_memory.watch(move |out| {
             let Some(expires) = expires() else { return Ok(()) };
             let since_epoch = expires.duration_since(UNIX_EPOCH).unwrap_or_default();
-            gauge(encoder, name, help, since_epoch.as_secs_f64())
+            out.gauge(name, help, since_epoch.as_secs_f64())
         });
     }
 }
@@ -229,16 +230,9 @@ impl MetricsPart {
         Arc::new(MetricsPart { registry: Mutex::new(registry), turn, newest: Mutex::default() })
     }
 
-    pub(super) fn collect(&self, collector: impl Collector) {
-        self.registry.lock().register_collector(Box::new(collector));
-    }
-
     /// Has `encode` write its metrics at each scrape.
-    fn watch(
-        &self,
-        encode: impl Fn(&mut DescriptorEncoder<'_>) -> fmt::Result + Send + Sync + 'static,
-    ) {
-        self.collect(FnCollector(encode));
+    fn watch(&self, encode: impl Fn(&mut Scrape<'_>) -> fmt::Result + Send + Sync + 'static) {
+        self.registry.lock().register_collector(Box::new(FnCollector(encode)));
     }
 
     /// Writes the metrics as OpenMetrics, without the last line `# EOF`. May block.

@@ -2,9 +2,7 @@
 
 use std::fmt;
 
-use prometheus_client::encoding::DescriptorEncoder;
-
-use super::collectors::gauge;
+use super::collectors::Scrape;
 
 #[derive(Debug)]
 pub(crate) struct RegistryStats {
@@ -14,13 +12,13 @@ pub(crate) struct RegistryStats {
 }
 
 impl RegistryStats {
-    pub(super) fn encode(self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    pub(super) fn encode(self, out: &mut Scrape<'_>) -> fmt::Result {
         let help = "Subjects in the schema registry, soft-deleted ones included; absent without `--registry`";
-        gauge(encoder, "proglog_registry_subjects", help, self.n_subjects as f64)?;
+        out.gauge("proglog_registry_subjects", help, self.n_subjects as f64)?;
         let help = "The versions of those subjects";
-        gauge(encoder, "proglog_registry_versions", help, self.n_versions as f64)?;
+        out.gauge("proglog_registry_versions", help, self.n_versions as f64)?;
         let help =
             "1 if the schema registry rejects changes, because `_schemas` is damaged or too large";
-        gauge(encoder, "proglog_registry_incomplete", help, u8::from(self.is_incomplete).into())
+        out.flag("proglog_registry_incomplete", help, self.is_incomplete)
     }
 }

@@ -2,10 +2,7 @@
 
 use std::fmt;
 
-use prometheus_client::encoding::DescriptorEncoder;
-use prometheus_client::metrics::MetricType;
-
-use super::collectors::{family, gauge};
+use super::collectors::Scrape;
 
 /// How a transaction has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,16 +43,16 @@ impl TransactionEnd {
 }
 
 impl TransactionStats {
-    pub(super) fn encode(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+    pub(super) fn encode(&self, out: &mut Scrape<'_>) -> fmt::Result {
         let help = "Transactional ids, idle ones included";
-        gauge(encoder, "proglog_transactional_ids", help, self.n_ids as f64)?;
-        gauge(encoder, "proglog_open_transactions", "Open transactions", self.n_open as f64)?;
+        out.gauge("proglog_transactional_ids", help, self.n_ids as f64)?;
+        out.gauge("proglog_open_transactions", "Open transactions", self.n_open as f64)?;
         let help = "The age of the oldest open transaction; 0 if none is open";
-        gauge(encoder, "proglog_oldest_transaction_age_seconds", help, self.oldest_seconds)?;
-        let series = self.n_ended.iter().map(|(end, count)| (end.labels(), *count));
+        out.gauge("proglog_oldest_transaction_age_seconds", help, self.oldest_seconds)?;
+        let series = Vec::from_iter(self.n_ended.iter().map(|(end, count)| (end.labels(), *count)));
         let help = "Transactions that this server was asked to end; add up the counters of all nodes. `outcome` is \
             `commit` or `abort`. `cause` is `producer`, `restart` (a producer with the same transactional id started), \
             `timeout` (it was open for longer than `transaction.timeout.ms`) or `operator` (`transactions abort`)";
-        family(encoder, ("proglog_transactions", help), series, MetricType::Counter)
+        out.counters("proglog_transactions", help, &series, |count| *count)
     }
 }
