@@ -2,7 +2,7 @@
 
 mod needs;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -11,6 +11,7 @@ use thiserror::Error;
 
 use super::access_error::AccessError;
 use super::acl::{AccessList, Action};
+use super::identity::Identity;
 use super::login::Passwords;
 use super::reload::Reload;
 use super::stored::{AccessTrust, UsableAccess};
@@ -39,16 +40,6 @@ pub(crate) struct LoginAttempt<'a> {
     pub(crate) action: Option<Action>,
     /// The user that the caller claims to be.
     pub(crate) user: Option<&'a str>,
-}
-
-/// What the server's log says about a denial, beside the subject and its request.
-#[derive(Clone, Copy, Default)]
-struct DenialDetails<'a> {
-    client: Option<IpAddr>,
-    /// The operations for which stored rules would have allowed the request.
-    operations: Option<&'a str>,
-    /// The stored rule that denies one of those operations.
-    deny_rule: Option<&'a str>,
 }
 
 /// The configuration of a [`Guard`].
@@ -259,14 +250,22 @@ impl Guard {
         Ok((Subject::Named { name: claims.subject, expires_at_s: Some(expires_at_s) }, session))
     }
 
-    /// Counts and logs a denial.
-    fn denied(&self, subject: &Subject, log: &str, action: Action, details: DenialDetails<'_>) {
+    /// Counts and logs a denial. Stored rules would have allowed the request for `operations`, and `deny_rule` denies
+    /// one of those.
+    fn denied(
+        &self,
+        identity: &Identity,
+        log: &str,
+        action: Action,
+        operations: Option<&str>,
+        deny_rule: Option<&str>,
+    ) {
         self.n_denied.fetch_add(1, Ordering::Relaxed);
+        let Identity { subject, host, .. } = identity;
         // Anyone can be anonymous, and must not be able to flood the log.
         if subject.name() != Some(ANONYMOUS) || self.warnings.admit(ANONYMOUS).is_some() {
             let log = (log != self.log_name).then_some(log);
-            let DenialDetails { client, operations, deny_rule } = details;
-            let client = client.map(|address| tracing::field::display(address.to_canonical()));
+            let client = host.map(|address| tracing::field::display(address.to_canonical()));
             tracing::warn!(%subject, %action, log, operations, deny_rule, client, "permission denied");
         }
     }

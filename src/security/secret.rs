@@ -8,7 +8,9 @@ use zeroize::Zeroizing;
 use super::exposure::exposure;
 use super::file::{self, FileError};
 
-/// Secret bytes. They are never printed, and are zeroized on drop (best effort).
+/// Secret bytes. They are never printed, and are zeroized on drop (best effort). Comparing them isn't
+/// constant-time, so it is for the contents of files, and not for bytes from a caller.
+#[derive(PartialEq)]
 pub(crate) struct Secret(Zeroizing<Vec<u8>>);
 
 /// Reads a secret from a file. Only its owner may have access, or the group or service that root or systemd gave it to.
@@ -38,13 +40,6 @@ impl Secret {
 impl From<Vec<u8>> for Secret {
     fn from(bytes: Vec<u8>) -> Secret {
         Secret(Zeroizing::new(bytes))
-    }
-}
-
-/// Compares the contents of files. Not constant-time, so don't use it for bytes from a caller.
-impl PartialEq for Secret {
-    fn eq(&self, other: &Secret) -> bool {
-        self.0 == other.0
     }
 }
 

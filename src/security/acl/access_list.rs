@@ -100,15 +100,14 @@ impl FileSource for AclFiles {
     }
 
     fn build(&self, text: &AccessListText) -> Result<Rules, AccessListError> {
+        let bad_model =
+            |reason| AccessListError::Model { path: self.config.model_file.clone(), reason };
         let model =
-            Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL)).map_err(|reason| {
-                AccessListError::Model { path: self.config.model_file.clone(), reason }
-            })?;
+            Model::parse(text.model.as_deref().unwrap_or(DEFAULT_MODEL)).map_err(bad_model)?;
         if self.limits.forbids_deny && model.effect != Effect::AllowOverride {
             let reason = "it has deny rules, which a stored rule could override: with --stored-access, `e` has to be \
                           `some(where (p.eft == allow))`, and denials belong in the stored rules";
-            let path = self.config.model_file.clone();
-            return Err(AccessListError::Model { path, reason: reason.into() });
+            return Err(bad_model(reason.to_owned()));
         }
         let policy = Policy::parse(&text.policy, &self.config.policy_file, &model)?;
         warn_of_useless_rules(&policy, &model);
@@ -120,8 +119,7 @@ impl FileSource for AclFiles {
 /// Warns of rules that never match. They are no error, since earlier versions have accepted them.
 fn warn_of_useless_rules(policy: &Policy, model: &Model) {
     let is_built_in = model.is_built_in();
-    let names = model.fields("p").unwrap_or_default();
-    let Some(object) = names.iter().position(|name| *name == "obj") else { return };
+    let Some(object) = model.position("obj") else { return };
     for (fields, rule) in &policy.rules {
         if let Some(flaw) = flaw_of(&fields[object], is_built_in) {
             tracing::warn!("this rule never matches: {rule}; {flaw}");
@@ -133,7 +131,7 @@ fn warn_of_useless_rules(policy: &Policy, model: &Model) {
 fn warn_of_inner_stars(policy: &Policy, model: &Model) {
     let names = model.fields("p").unwrap_or_default();
     let patterns = Vec::from_iter((0..names.len()).filter(|at| model.has_wildcards_in(names[*at])));
-    let effect = names.iter().position(|name| *name == "eft");
+    let effect = model.position("eft");
     for (fields, rule) in &policy.rules {
         if !patterns.iter().any(|at| has_inner_star(&fields[*at])) {
             continue;

@@ -72,10 +72,15 @@ impl Model {
         }
     }
 
+    /// Where a rule of type `p` has this field.
+    pub(super) fn position(&self, field: &str) -> Option<usize> {
+        self.fields("p")?.iter().position(|name| *name == field)
+    }
+
     /// Whether the matcher takes this field of a rule for a pattern with stars.
     pub(super) fn has_wildcards_in(&self, field: &str) -> bool {
         let field = format!("p_{field}");
-        second_arguments(&self.matcher, KEY_MATCH).iter().any(|pattern| pattern.contains(&field))
+        arguments_at(1, &self.matcher, KEY_MATCH).iter().any(|pattern| pattern.contains(&field))
     }
 
     /// Whether this model decides as the built-in one does, however its file is laid out.
@@ -84,16 +89,13 @@ impl Model {
             && self.fields("p").is_some_and(|fields| fields == ["sub", "obj", "act"])
     }
 
-    /// Whether a rule with this action can match a request.
+    /// Whether a rule with this action can match a request. The matcher itself may give an action a meaning, and that
+    /// can't be predicted if it does more than compare actions.
     pub(super) fn knows_action(&self, action: &str) -> bool {
-        Action::from_name(action).is_some() || self.may_interpret(action)
-    }
-
-    /// Whether the matcher itself may give this action a meaning. Always true if it does more than compare actions,
-    /// since that can't be predicted.
-    fn may_interpret(&self, action: &str) -> bool {
         let compares = ["r_act==p_act", "p_act==r_act"].iter().any(|it| self.matcher.contains(it));
-        !compares || self.matcher.contains(&format!("\"{action}\""))
+        Action::from_name(action).is_some()
+            || !compares
+            || self.matcher.contains(&format!("\"{action}\""))
     }
 }
 
@@ -160,7 +162,7 @@ impl Expressions {
         let mut of_rules = Vec::new();
         for function in FUNCTIONS {
             let (name, _) = function;
-            for argument in second_arguments(matcher, name) {
+            for argument in arguments_at(1, matcher, name) {
                 if let Some(field) = argument.strip_prefix("p_") {
                     of_rules.push((field.to_owned(), function));
                 } else if argument.starts_with("r_") {
@@ -193,19 +195,15 @@ fn compile((name, placeholder): PatternFunction, text: &str) -> Result<(), Strin
         Some(Ok(part)) => part.replace_all(&text.replace("/*", "/.*"), "[^/]+").into_owned(),
         Some(Err(error)) => return Err(error.to_string()),
     };
-    let tried = Regex::new(&expression).map_err(|error| error.to_string());
-    tried.map(drop).map_err(|error| {
+    Regex::new(&expression).map(drop).map_err(|error| {
+        let error = error.to_string();
         // The last line of the error says what is wrong. Those before it only mark the place.
         let reason = error.lines().last().unwrap_or_default().trim_start_matches("error: ");
         format!("`{}` is not a valid pattern for `{name}`: {reason}", text.escape_debug())
     })
 }
 
-/// Returns the second argument of each call of a function.
-fn second_arguments<'a>(matcher: &'a str, name: &str) -> Vec<&'a str> {
-    arguments_at(1, matcher, name)
-}
-
+/// Returns the argument at this index of each call of a function.
 fn arguments_at<'a>(index: usize, matcher: &'a str, name: &str) -> Vec<&'a str> {
     let calls = matcher.match_indices(name).filter_map(|(at, _)| {
         let arguments = matcher[at + name.len()..].trim_start().strip_prefix('(')?;

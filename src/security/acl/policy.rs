@@ -76,9 +76,7 @@ impl Policy {
             }
         }
 
-        if let Some(at) =
-            model.fields("p").and_then(|names| names.iter().position(|name| *name == "priority"))
-        {
+        if let Some(at) = model.position("priority") {
             // This is Casbin's own order. The sort is stable: rules of the same priority stay in the order of the file.
             policy.rules.sort_by_key(|(fields, _)| fields[at].parse::<i64>().unwrap_or(i64::MAX));
         }
@@ -87,24 +85,20 @@ impl Policy {
 
     /// The indexes of the rules that name the action `describe`, alone or in a pattern.
     pub(super) fn rules_with_describe(&self, model: &Model) -> BTreeSet<usize> {
-        let names = model.fields("p").unwrap_or_default();
-        let Some(at) = names.iter().position(|name| *name == "act") else { return BTreeSet::new() };
+        let Some(at) = model.position("act") else { return BTreeSet::new() };
         let describe = Action::Describe.as_str();
         (0..self.rules.len()).filter(|index| self.rules[*index].0[at].contains(describe)).collect()
     }
 
     /// The objects of the rules whose action is `admin`, or may be a pattern for it.
     pub(super) fn admin_objects(&self, model: &Model) -> BTreeSet<String> {
-        let names = model.fields("p").unwrap_or_default();
-        let field = |fields: &[String], name: &str| {
-            fields.get(names.iter().position(|it| *it == name)?).cloned()
-        };
+        let Some(object) = model.position("obj") else { return BTreeSet::new() };
         let may_be_admin = |fields: &[String]| {
-            let action = field(fields, "act").and_then(|name| Action::from_name(&name));
+            let action = model.position("act").and_then(|at| Action::from_name(&fields[at]));
             action.is_none_or(|action| action == Action::Admin)
         };
         let rules = self.rules.iter().filter(|(fields, _)| may_be_admin(fields));
-        rules.filter_map(|(fields, _)| field(fields, "obj")).collect()
+        rules.map(|(fields, _)| fields[object].clone()).collect()
     }
 }
 

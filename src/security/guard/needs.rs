@@ -5,7 +5,7 @@
 
 use std::sync::atomic::Ordering;
 
-use super::{DenialDetails, Guard};
+use super::Guard;
 use crate::log::LogName;
 use crate::log::access::Operation;
 use crate::security::access_error::{AccessError, CredentialKind, quoted};
@@ -85,12 +85,7 @@ impl Guard {
         };
         let ways = Vec::from_iter(ways.iter().map(|operations| operations.describe(&quoted)));
         let operations = (!ways.is_empty()).then(|| ways.join(", or "));
-        let details = DenialDetails {
-            client: identity.host,
-            operations: operations.as_deref(),
-            deny_rule: deny_rule.as_deref(),
-        };
-        self.denied(&identity.subject, &object, action, details);
+        self.denied(identity, &object, action, operations.as_deref(), deny_rule.as_deref());
 
         let in_file = format!("the permission `{action}` on {quoted}");
         let needed = match (operations, identity.is_stored) {
