@@ -8,9 +8,8 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::Algorithm;
 use serde_json::{Map, Value};
 
-use super::algorithm::{self, OF_RSA};
 use super::object::read_object;
-use super::public_key::{KeyResult, VerificationKey};
+use super::public_key::{KeyResult, OF_RSA, VerificationKey, known_algorithm};
 use crate::text_file::decode;
 
 const MAX_KEYS: usize = 100;
@@ -171,7 +170,7 @@ impl Jwk<'_> {
             return Err("its `key_ops` don't have `verify`".into());
         }
         let Some(name) = self.text("alg")? else { return Ok(of_kind[0]) };
-        algorithm::from_name(name).filter(|named| of_kind.contains(named)).ok_or_else(|| {
+        known_algorithm(name).filter(|named| of_kind.contains(named)).ok_or_else(|| {
             let names = Vec::from_iter(of_kind.iter().map(|algorithm| format!("{algorithm:?}")));
             format!("its `alg` isn't {}", names.join(" or "))
         })

@@ -4,11 +4,9 @@
 //! HS256 (a shared secret). A token is checked in this order, and rejected at the first failure: its length, its
 //! header, a key for it, the signature, the claims. The claims aren't even decoded before the signature is verified.
 
-mod algorithm;
 mod config;
 mod error;
 mod form;
-pub(super) mod issue;
 mod jwks;
 mod key_file;
 mod key_set;
@@ -22,11 +20,10 @@ mod verifier;
 pub(crate) use config::MAX_TOKEN_BYTES;
 pub use config::{DEFAULT_LEEWAY, TokenConfig};
 pub(crate) use error::{KeyError, TokenError};
-pub use issue::{NewToken, issue};
 pub(crate) use parts::Unverified;
 pub(super) use parts::has_token_form;
 pub(crate) use provider_keys::ProviderKeys;
-pub use signing_key::SigningKey;
+pub use signing_key::{NewToken, SigningKey, issue};
 pub use verifier::Verifier;
 
 #[cfg(test)]

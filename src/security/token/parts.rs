@@ -8,46 +8,41 @@ use super::config::MAX_TOKEN_BYTES;
 use super::error::TokenError;
 use super::object::read_object;
 
-/// The parts of a token, not verified yet.
+/// The parts of a token, not verified yet. Other members of the header than `alg` and `kid` are ignored, as the
+/// standard requires.
 #[derive(Debug)]
 pub(super) struct TokenParts<'a> {
-    pub(super) header: Header,
+    pub(super) alg: String,
+    pub(super) kid: Option<String>,
     /// The text that is signed: header and claims, encoded.
     pub(super) message: &'a str,
     pub(super) claims: &'a str,
     pub(super) signature: &'a str,
 }
 
-/// The members of the header that decide how a token is verified. Others are ignored, as the standard requires.
-#[derive(Debug)]
-pub(super) struct Header {
-    pub(super) alg: String,
-    pub(super) kid: Option<String>,
-}
-
-impl Header {
-    fn read(json: &[u8]) -> Result<Header, TokenError> {
-        let mut header = read_object(json).map_err(|_| TokenError::Malformed)?;
-        let alg = header.remove("alg");
-        let kid = header.remove("kid");
-        match (alg, kid) {
-            (Some(Value::String(_)), _) if header.contains_key("crit") => Err(TokenError::Critical),
-            (Some(Value::String(alg)), None | Some(Value::Null)) => Ok(Header { alg, kid: None }),
-            (Some(Value::String(alg)), Some(Value::String(kid))) => {
-                Ok(Header { alg, kid: Some(kid) })
-            }
-            _ => Err(TokenError::Malformed),
-        }
-    }
-}
-
 impl TokenParts<'_> {
     pub(super) fn of(token: &str) -> Result<TokenParts<'_>, TokenError> {
         let [header, claims, signature] = split(token)?;
         let message = &token[..header.len() + 1 + claims.len()];
-        let header = URL_SAFE_NO_PAD.decode(header).map_err(|_| TokenError::Malformed)?;
-        Ok(TokenParts { header: Header::read(&header)?, message, claims, signature })
+        let mut header = decode_object(header, TokenError::Malformed)?;
+        let Some(Value::String(alg)) = header.remove("alg") else {
+            return Err(TokenError::Malformed);
+        };
+        if header.contains_key("crit") {
+            return Err(TokenError::Critical);
+        }
+        let kid = match header.remove("kid") {
+            None | Some(Value::Null) => None,
+            Some(Value::String(kid)) => Some(kid),
+            Some(_) => return Err(TokenError::Malformed),
+        };
+        Ok(TokenParts { alg, kid, message, claims, signature })
     }
+}
+
+fn decode_object(part: &str, error: TokenError) -> Result<Map<String, Value>, TokenError> {
+    let json = URL_SAFE_NO_PAD.decode(part).map_err(|_| error)?;
+    read_object(&json).map_err(|_| error)
 }
 
 /// Splits a token into its header, its claims and its signature.
@@ -80,13 +75,9 @@ impl Unverified {
     /// The token is too long, or isn't two JSON objects and a signature.
     pub(crate) fn read(token: &str) -> Result<Unverified, TokenError> {
         let [header, claims, _signature] = split(token)?;
-        let object = |part: &str, error| {
-            let json = URL_SAFE_NO_PAD.decode(part).map_err(|_| error)?;
-            read_object(&json).map_err(|_| error)
-        };
         Ok(Unverified {
-            header: object(header, TokenError::Malformed)?,
-            claims: object(claims, TokenError::MalformedClaims)?,
+            header: decode_object(header, TokenError::Malformed)?,
+            claims: decode_object(claims, TokenError::MalformedClaims)?,
         })
     }
 }
@@ -107,7 +98,7 @@ mod tests {
     #[test]
     fn only_three_parts_with_a_header_are_a_token() {
         let good = token(r#"{"alg":"HS256","typ":"JWT","kid":"a"}"#);
-        assert_eq!(TokenParts::of(&good).expect("a token").header.kid.as_deref(), Some("a"));
+        assert_eq!(TokenParts::of(&good).expect("a token").kid.as_deref(), Some("a"));
         for garbage in ["", ".", "..", "...", "a.b", "e30.e30.e30", "\u{0}.é.\n", "Bearer x"] {
             assert_eq!(rejection(garbage), TokenError::Malformed, "{garbage:?}");
         }

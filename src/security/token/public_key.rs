@@ -1,7 +1,10 @@
-//! Keys that verify tokens, each with its algorithms.
+//! Keys that verify tokens, each with its algorithms. An RSA key has several, and each other kind of key has one.
 
+use jsonwebtoken::Algorithm::{
+    self, ES256, ES384, EdDSA, HS256, PS256, PS384, PS512, RS256, RS384, RS512,
+};
+use jsonwebtoken::DecodingKey;
 use jsonwebtoken::DecodingKeyKind::{RsaModulusExponent, SecretOrDer};
-use jsonwebtoken::{Algorithm, DecodingKey};
 use x509_parser::oid_registry::{
     OID_EC_P256, OID_KEY_TYPE_EC_PUBLIC_KEY, OID_NIST_EC_P384, OID_PKCS1_RSAENCRYPTION,
     OID_SIG_ED25519,
@@ -10,7 +13,7 @@ use x509_parser::prelude::FromDer;
 use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
-use super::algorithm::OF_RSA;
+pub(super) const OF_RSA: [Algorithm; 6] = [RS256, RS384, RS512, PS256, PS384, PS512];
 
 /// The shortest secret that can't be guessed (RFC 7518, 3.2).
 const MIN_SECRET_BYTES: usize = 32;
@@ -42,14 +45,14 @@ impl VerificationKey {
         if point.len() != 32 {
             return Err("an Ed25519 key has 32 bytes".into());
         }
-        Ok(VerificationKey::new(Algorithm::EdDSA, DecodingKey::from_ed_der(point)))
+        Ok(VerificationKey::new(EdDSA, DecodingKey::from_ed_der(point)))
     }
 
     /// Takes an uncompressed point: the byte 4, then x and y.
     pub(super) fn p256(point: &[u8]) -> KeyResult {
         match point {
             [4, coordinates @ ..] if coordinates.len() == 64 => {
-                Ok(VerificationKey::new(Algorithm::ES256, DecodingKey::from_ec_der(point)))
+                Ok(VerificationKey::new(ES256, DecodingKey::from_ec_der(point)))
             }
             _ => Err("a P-256 key has to be an uncompressed point of 65 bytes".into()),
         }
@@ -59,7 +62,7 @@ impl VerificationKey {
     pub(super) fn p384(point: &[u8]) -> KeyResult {
         match point {
             [4, coordinates @ ..] if coordinates.len() == 96 => {
-                Ok(VerificationKey::new(Algorithm::ES384, DecodingKey::from_ec_der(point)))
+                Ok(VerificationKey::new(ES384, DecodingKey::from_ec_der(point)))
             }
             _ => Err("a P-384 key has to be an uncompressed point of 97 bytes".into()),
         }
@@ -89,7 +92,7 @@ impl VerificationKey {
                 "a secret for HS256 has at least {MIN_SECRET_BYTES} bytes, not {n}"
             ));
         }
-        Ok(VerificationKey::new(Algorithm::HS256, DecodingKey::from_secret(secret)))
+        Ok(VerificationKey::new(HS256, DecodingKey::from_secret(secret)))
     }
 
     /// Parses the DER of a PEM block `PUBLIC KEY`.
@@ -138,6 +141,13 @@ impl VerificationKey {
     }
 }
 
+/// Finds an algorithm by its name in a header. Others are unknown, above all `none`.
+pub(super) fn known_algorithm(name: &str) -> Option<Algorithm> {
+    let algorithm: Algorithm = name.parse().ok()?;
+    let is_known = [EdDSA, ES256, ES384, HS256].contains(&algorithm) || OF_RSA.contains(&algorithm);
+    is_known.then_some(algorithm)
+}
+
 fn without_zeros(bytes: &[u8]) -> &[u8] {
     let n_zeros = bytes.iter().take_while(|byte| **byte == 0).count();
     &bytes[n_zeros..]
@@ -179,5 +189,16 @@ mod tests {
         assert!(VerificationKey::p384(&[4; 97]).is_ok());
         assert!(VerificationKey::p384(&[4; 65]).is_err());
         assert!(VerificationKey::from_spki(b"").is_err());
+    }
+
+    #[test]
+    fn only_some_names_are_known_and_case_counts() {
+        for name in ["EdDSA", "ES256", "ES384", "RS256", "PS512", "HS256"] {
+            let found = known_algorithm(name).map(|algorithm| format!("{algorithm:?}"));
+            assert_eq!(found.as_deref(), Some(name));
+        }
+        for name in ["none", "None", "", "hs256", "HS512", "ES512", "eddsa"] {
+            assert_eq!(known_algorithm(name), None, "{name}");
+        }
     }
 }

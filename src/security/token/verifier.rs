@@ -6,15 +6,15 @@ use std::{fmt, ptr};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::Algorithm;
-use serde_json::{Number, Value};
+use serde_json::Value;
 
-use super::algorithm;
 use super::config::{MAX_LEEWAY, TokenConfig};
 use super::error::{KeyError, TokenError};
 use super::key_set::{FileKey, KeyFiles, candidates};
 use super::object::read_object;
 use super::parts::TokenParts;
 use super::provider_keys::ProviderKeys;
+use super::public_key::known_algorithm;
 use crate::security::reload::{LiveValue, Reload};
 use crate::security::subject::check_subject;
 
@@ -79,13 +79,12 @@ impl Verifier {
 
     /// Returns the key that has signed the token, unless it is a provider's.
     fn check_signature(&self, parts: &TokenParts<'_>) -> Result<Option<FileKey>, TokenError> {
-        let algorithm =
-            algorithm::from_name(&parts.header.alg).ok_or(TokenError::UnknownAlgorithm)?;
+        let algorithm = known_algorithm(&parts.alg).ok_or(TokenError::UnknownAlgorithm)?;
         let of_files = self.keys.get();
         let of_providers = Vec::from_iter(self.providers.iter().map(|provider| provider.get()));
         // Providers come first, so that a copy of their key in a file doesn't change who the caller is.
         let keys = of_providers.iter().flat_map(|keys| keys.iter()).chain(of_files.iter());
-        let candidates = candidates(keys, algorithm, parts.header.kid.as_deref())?;
+        let candidates = candidates(keys, algorithm, parts.kid.as_deref())?;
         let signer = candidates
             .into_iter()
             .find(|key| key.verifies(algorithm, parts.message, parts.signature))
@@ -119,14 +118,14 @@ impl Verifier {
     }
 
     fn may_have_new_key(&self, parts: &TokenParts<'_>) -> bool {
-        let kid = &parts.header.kid;
+        let kid = &parts.kid;
         let has_id =
             |provider: &Arc<ProviderKeys>| provider.get().iter().any(|key| key.kid == *kid);
         if kid.is_some() && self.providers.iter().any(has_id) {
             return false;
         }
         // A key in PEM has no id, so only the signature shows that its tokens needn't wait for a provider.
-        algorithm::from_name(&parts.header.alg).is_some_and(|it| it != Algorithm::HS256)
+        known_algorithm(&parts.alg).is_some_and(|it| it != Algorithm::HS256)
             && self.check_signature(parts).is_err()
     }
 
@@ -156,8 +155,6 @@ impl fmt::Debug for Verifier {
     }
 }
 
-// The claims of a token, and the check that they are valid here and now. The signature is verified before that.
-
 /// The claims of a verified token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claims {
@@ -167,30 +164,22 @@ pub struct Claims {
     pub expires_at_s: u64,
 }
 
-/// The claims before they are checked. Their types are checked one by one, so that an error can name the claim.
-#[derive(Debug)]
-struct RawClaims {
-    subject: Option<Value>,
-    exp: Option<Value>,
-    nbf: Option<Value>,
-    aud: Option<Value>,
-    iss: Option<Value>,
-}
-
 impl Claims {
-    /// Parses the JSON of the claims, and checks them against `config` and the time.
+    /// Parses the JSON of the claims, and checks them against `config` and the time. Their types are checked one by
+    /// one, so that an error can name the claim.
     pub(super) fn check(
         json: &[u8],
         config: &TokenConfig,
         subject_claim: &'static str,
         now_s: u64,
     ) -> Result<Claims, TokenError> {
-        let raw = RawClaims::read(json, subject_claim)?;
-        let expires_at_s = raw.check_times(config.leeway.as_secs(), now_s)?;
-        raw.check_issuer(config.issuer.as_deref())?;
-        raw.check_audience(config.audience.as_deref())?;
-        let subject = match raw.subject {
-            Some(Value::String(subject)) => subject,
+        let claims = read_object(json).map_err(|_| TokenError::MalformedClaims)?;
+        let claim = |name: &str| claims.get(name).filter(|value| !value.is_null());
+        let expires_at_s = check_times(claim("exp"), claim("nbf"), config.leeway.as_secs(), now_s)?;
+        check_issuer(claim("iss"), config.issuer.as_deref())?;
+        check_audience(claim("aud"), config.audience.as_deref())?;
+        let subject = match claim(subject_claim) {
+            Some(Value::String(subject)) => subject.clone(),
             Some(_) => return Err(TokenError::BadClaim(subject_claim)),
             None => return Err(TokenError::MissingClaim(subject_claim)),
         };
@@ -199,67 +188,58 @@ impl Claims {
     }
 }
 
-impl RawClaims {
-    fn read(json: &[u8], subject_claim: &str) -> Result<RawClaims, TokenError> {
-        let claims = read_object(json).map_err(|_| TokenError::MalformedClaims)?;
-        let claim = |name: &str| claims.get(name).filter(|value| !value.is_null()).cloned();
-        let [subject, exp, nbf, aud, iss] = [subject_claim, "exp", "nbf", "aud", "iss"].map(claim);
-        Ok(RawClaims { subject, exp, nbf, aud, iss })
+/// Checks that the token is valid now, and returns when it expires.
+fn check_times(
+    exp: Option<&Value>,
+    nbf: Option<&Value>,
+    leeway_s: u64,
+    now_s: u64,
+) -> Result<u64, TokenError> {
+    let expires_at_s = exp.ok_or(TokenError::MissingClaim("exp"))?;
+    let expires_at_s = seconds(expires_at_s).ok_or(TokenError::BadClaim("exp"))?;
+    if now_s >= expires_at_s.saturating_add(leeway_s) {
+        return Err(TokenError::Expired);
     }
-
-    /// Checks that the token is valid now, and returns when it expires.
-    fn check_times(&self, leeway_s: u64, now_s: u64) -> Result<u64, TokenError> {
-        let expires_at_s = self.exp.as_ref().ok_or(TokenError::MissingClaim("exp"))?;
-        let expires_at_s = seconds(expires_at_s).ok_or(TokenError::BadClaim("exp"))?;
-        if now_s >= expires_at_s.saturating_add(leeway_s) {
-            return Err(TokenError::Expired);
-        }
-        if let Some(not_before) = &self.nbf {
-            let not_before_s = seconds(not_before).ok_or(TokenError::BadClaim("nbf"))?;
-            if now_s.saturating_add(leeway_s) < not_before_s {
-                return Err(TokenError::NotYetValid);
-            }
-        }
-        Ok(expires_at_s)
-    }
-
-    fn check_issuer(&self, expected: Option<&str>) -> Result<(), TokenError> {
-        match (&self.iss, expected) {
-            (None, None) | (Some(Value::String(_)), None) => Ok(()),
-            (None, Some(_)) => Err(TokenError::MissingClaim("iss")),
-            (Some(Value::String(issuer)), Some(expected)) if issuer == expected => Ok(()),
-            (Some(Value::String(_)), Some(_)) => Err(TokenError::WrongIssuer),
-            (Some(_), _) => Err(TokenError::BadClaim("iss")),
+    if let Some(not_before) = nbf {
+        let not_before_s = seconds(not_before).ok_or(TokenError::BadClaim("nbf"))?;
+        if now_s.saturating_add(leeway_s) < not_before_s {
+            return Err(TokenError::NotYetValid);
         }
     }
+    Ok(expires_at_s)
+}
 
-    /// Checks that a token with an audience names this server. A server without an audience rejects all such tokens
-    /// (RFC 7519, 4.1.3).
-    fn check_audience(&self, own: Option<&str>) -> Result<(), TokenError> {
-        let audience = match &self.aud {
-            None if own.is_some() => return Err(TokenError::MissingClaim("aud")),
-            None => return Ok(()),
-            Some(Value::String(one)) => vec![one.as_str()],
-            Some(Value::Array(several)) => {
-                let names: Option<Vec<&str>> = several.iter().map(Value::as_str).collect();
-                names.ok_or(TokenError::BadClaim("aud"))?
-            }
-            Some(_) => return Err(TokenError::BadClaim("aud")),
-        };
-        let is_named = own.is_some_and(|own| audience.contains(&own));
-        if is_named { Ok(()) } else { Err(TokenError::WrongAudience) }
+fn check_issuer(iss: Option<&Value>, expected: Option<&str>) -> Result<(), TokenError> {
+    match (iss, expected) {
+        (None, None) | (Some(Value::String(_)), None) => Ok(()),
+        (None, Some(_)) => Err(TokenError::MissingClaim("iss")),
+        (Some(Value::String(issuer)), Some(expected)) if issuer == expected => Ok(()),
+        (Some(Value::String(_)), Some(_)) => Err(TokenError::WrongIssuer),
+        (Some(_), _) => Err(TokenError::BadClaim("iss")),
     }
+}
+
+/// Checks that a token with an audience names this server. A server without an audience rejects all such tokens
+/// (RFC 7519, 4.1.3).
+fn check_audience(aud: Option<&Value>, own: Option<&str>) -> Result<(), TokenError> {
+    let audience = match aud {
+        None if own.is_some() => return Err(TokenError::MissingClaim("aud")),
+        None => return Ok(()),
+        Some(Value::String(one)) => vec![one.as_str()],
+        Some(Value::Array(several)) => {
+            let names: Option<Vec<&str>> = several.iter().map(Value::as_str).collect();
+            names.ok_or(TokenError::BadClaim("aud"))?
+        }
+        Some(_) => return Err(TokenError::BadClaim("aud")),
+    };
+    let is_named = own.is_some_and(|own| audience.contains(&own));
+    if is_named { Ok(()) } else { Err(TokenError::WrongAudience) }
 }
 
 /// Reads a time in seconds since 1970. The standard allows a fraction, which is dropped.
 fn seconds(value: &Value) -> Option<u64> {
-    let Value::Number(number) = value else { return None };
-    number.as_u64().or_else(|| whole_seconds(number))
-}
-
-fn whole_seconds(number: &Number) -> Option<u64> {
-    let seconds = number.as_f64().filter(|seconds| (0.0..1e15).contains(seconds))?;
-    Some(seconds as u64)
+    let with_fraction = value.as_f64().filter(|seconds| (0.0..1e15).contains(seconds));
+    value.as_u64().or(with_fraction.map(|seconds| seconds as u64))
 }
 
 #[cfg(test)]
