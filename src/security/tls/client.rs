@@ -78,6 +78,13 @@ impl ClientTls {
         server.verify_as_peer(&self.server_name(host)?)
     }
 
+    /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
+    /// deadline of its own.
+    #[must_use]
+    pub(crate) fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
+        TlsConnector { tls: Arc::clone(self), within, alpn: Alpn::Http2 }
+    }
+
     /// Returns the current configuration, for a connection with this protocol.
     pub(super) fn config(&self, alpn: Alpn) -> Arc<ClientConfig> {
         let current = self.current.get();
@@ -158,24 +165,12 @@ type ClientConnection = TokioIo<TlsStream<TcpStream>>;
 
 /// Connects to the host and port of an address, as in
 /// `endpoint.connect_with_connector(tls.connector(within))`, where the endpoint's address begins with
-/// `https://`. Cheap to clone.
+/// `https://`. It uses the first address of the host that completes both TCP and the TLS handshake. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct TlsConnector {
     tls: Arc<ClientTls>,
     within: Duration,
     alpn: Alpn,
-}
-
-// Connecting to a server: TCP and the TLS handshake, at the first of its addresses that completes both. Tonic accepts
-// a `TlsConnector` for its channels.
-
-impl ClientTls {
-    /// Creates a connector. Each address of a host has `within` to connect, handshake included. The DNS lookup has a
-    /// deadline of its own.
-    #[must_use]
-    pub(crate) fn connector(self: &Arc<Self>, within: Duration) -> TlsConnector {
-        TlsConnector { tls: Arc::clone(self), within, alpn: Alpn::Http2 }
-    }
 }
 
 impl TlsConnector {

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use arc_swap::Guard;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -76,7 +75,7 @@ impl ServerTls {
         &self,
         name: &ServerName<'_>,
     ) -> Result<(), Box<dyn std::error::Error>> {
-        let setup = self.setup();
+        let setup = self.current.get();
         let Some(roots) = &setup.client_roots else { return Ok(()) };
         let Some((leaf, intermediates)) = setup.chain.split_first() else { return Ok(()) };
         let now = UnixTime::now();
@@ -89,8 +88,10 @@ impl ServerTls {
         Ok(())
     }
 
-    pub(super) fn setup(&self) -> Guard<Arc<ServerSetup>> {
-        self.current.get()
+    /// Creates an acceptor for connections with this protocol.
+    #[must_use]
+    pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
+        TlsAcceptor { tls: Arc::clone(self), alpn, skips_client_auth: false }
     }
 }
 
@@ -197,15 +198,6 @@ pub struct TlsAcceptor {
     skips_client_auth: bool,
 }
 
-/// Accepting clients: the TLS handshake, within a deadline.
-impl ServerTls {
-    /// Creates an acceptor for connections with this protocol.
-    #[must_use]
-    pub fn acceptor(self: &Arc<Self>, alpn: Alpn) -> TlsAcceptor {
-        TlsAcceptor { tls: Arc::clone(self), alpn, skips_client_auth: false }
-    }
-}
-
 impl TlsAcceptor {
     /// Asks clients for no certificate, even if the server has CAs for them.
     pub(crate) fn without_client_auth(self) -> TlsAcceptor {
@@ -223,9 +215,9 @@ impl TlsAcceptor {
     ) -> Result<TlsStream<S>, AcceptError> {
         // The copy is cheap, since nearly all of the configuration is shared.
         let mut config = if self.skips_client_auth {
-            self.tls.setup().without_client_auth.clone()
+            self.tls.current.get().without_client_auth.clone()
         } else {
-            self.tls.setup().config.clone()
+            self.tls.current.get().config.clone()
         };
         config.alpn_protocols = vec![self.alpn.as_bytes().to_vec()];
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config));

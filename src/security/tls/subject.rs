@@ -42,19 +42,13 @@ impl CertificateSubject {
     pub(crate) fn of(certificate: &CertificateDer<'_>) -> Result<CertificateSubject, SubjectError> {
         let (_, certificate) =
             parse_x509_certificate(certificate).map_err(|_| SubjectError::Unreadable)?;
-        let mut names = certificate.subject().iter_common_name();
-        match (names.next(), names.count()) {
-            (Some(name), 0) => {
-                let not_after = certificate.validity().not_after.timestamp();
-                let expires_at_s = u64::try_from(not_after).unwrap_or(0);
-                let whole_name = whole_name(certificate.subject()).into();
-                text(name).map(|name| CertificateSubject { name, whole_name, expires_at_s })
-            }
-            (first, n_more) => {
-                let n_names = usize::from(first.is_some()) + n_more;
-                Err(SubjectError::NotOneName { n_names })
-            }
-        }
+        let names = Vec::from_iter(certificate.subject().iter_common_name());
+        let [name] = names[..] else {
+            return Err(SubjectError::NotOneName { n_names: names.len() });
+        };
+        let expires_at_s = u64::try_from(certificate.validity().not_after.timestamp()).unwrap_or(0);
+        let whole_name = whole_name(certificate.subject()).into();
+        Ok(CertificateSubject { name: text(name)?, whole_name, expires_at_s })
     }
 }
 
