@@ -46,10 +46,8 @@ impl fmt::Display for Subject {
 /// Why a name isn't a valid subject.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum BadSubject {
-    /// The name is empty.
     #[error("a subject's name can't be empty")]
     Empty,
-    /// The name is too long.
     #[error("a subject's name has at most {MAX_SUBJECT_BYTES} bytes")]
     TooLong,
     /// The name has control characters, which would garble logs and terminals.
@@ -58,10 +56,6 @@ pub enum BadSubject {
 }
 
 /// Checks whether a name is a valid subject.
-///
-/// # Errors
-///
-/// The name is empty, longer than 256 bytes, or has control characters.
 pub(crate) fn check_subject(name: &str) -> Result<(), BadSubject> {
     match name {
         "" => Err(BadSubject::Empty),

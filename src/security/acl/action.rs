@@ -18,7 +18,6 @@ pub(crate) enum Action {
 }
 
 impl Action {
-    /// Every action.
     pub(crate) const ALL: [Action; 5] =
         [Action::Produce, Action::Consume, Action::Admin, Action::Metrics, Action::Describe];
 
@@ -34,7 +33,6 @@ impl Action {
         }
     }
 
-    /// Finds the action of this name.
     #[must_use]
     pub(crate) fn from_name(name: &str) -> Option<Action> {
         Action::ALL.into_iter().find(|action| action.as_str() == name)

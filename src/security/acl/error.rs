@@ -9,7 +9,6 @@ use crate::security::file::FileError;
 /// Why the files of an ACL can't be used.
 #[derive(Debug, Error)]
 pub enum AccessListError {
-    /// A file can't be read.
     #[error(transparent)]
     File(#[from] FileError),
     /// The model can't be parsed, or isn't supported.
@@ -17,17 +16,14 @@ pub enum AccessListError {
     Model {
         /// The file; `None` for the default model.
         path: Option<PathBuf>,
-        /// The reason why the model is rejected.
         reason: String,
     },
     /// A line of the policy is not a valid rule.
     #[error("{}:{line}: {reason}", path.display())]
     Policy {
-        /// The policy file.
         path: PathBuf,
         /// The line's number, from 1.
         line: usize,
-        /// The reason why the rule is invalid.
         reason: String,
     },
 }

@@ -16,7 +16,6 @@ use super::model::Model;
 /// A rule, and its place in the policy file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rule {
-    /// The policy file.
     pub file: PathBuf,
     /// The line's number, from 1.
     pub line: usize,

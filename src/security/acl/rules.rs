@@ -49,7 +49,6 @@ enum VerdictSource {
 /// The decision about a request, and the rule that led to it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Decision {
-    /// Whether the request is allowed.
     pub allowed: bool,
     /// The rule that allows or denies the request. `None` if no rule matches it, or if a rule can't be evaluated; both
     /// deny it.

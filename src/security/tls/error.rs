@@ -79,7 +79,6 @@ pub enum TlsError {
 /// Why the handshake with a client failed.
 #[derive(Debug, Error)]
 pub enum AcceptError {
-    /// The handshake took too long.
     #[error("the TLS handshake wasn't done within {0:?}")]
     TimedOut(Duration),
     /// The client sent something else, such as a plain HTTP request.
@@ -93,13 +92,11 @@ pub enum AcceptError {
 /// Why a connection to a server failed.
 #[derive(Debug, Error)]
 pub enum ConnectError {
-    /// The address has no host or no port.
     #[error("`{0}` has no host and port")]
     NoAddress(String),
     /// The host can't be the name of a server.
     #[error(transparent)]
     BadServerName(#[from] TlsError),
-    /// Connecting took too long.
     #[error("no connection with TLS within {0:?}")]
     TimedOut(Duration),
     /// The TCP connection failed.
@@ -113,16 +110,10 @@ pub enum ConnectError {
 /// Why a verified certificate has no subject.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum SubjectError {
-    /// The certificate can't be parsed.
     #[error("the client's certificate can't be read")]
     Unreadable,
-    /// The certificate doesn't have exactly one common name.
     #[error("the client's certificate has {n_names} common names (CN); it needs exactly one")]
-    NotOneName {
-        /// The number of common names.
-        n_names: usize,
-    },
-    /// The name is empty, has control characters, or is in an encoding other than UTF-8 or ASCII.
+    NotOneName { n_names: usize },
     #[error(
         "the common name (CN) of the client's certificate is empty, has control characters or isn't UTF-8"
     )]

@@ -36,9 +36,6 @@ pub(crate) fn peer_subject<S>(
 
 impl CertificateSubject {
     /// Reads the subject of a certificate, which the caller has verified.
-    ///
-    /// # Errors
-    /// There isn't exactly one common name, or it is empty, has control characters or isn't UTF-8.
     pub(crate) fn of(certificate: &CertificateDer<'_>) -> Result<CertificateSubject, SubjectError> {
         let (_, certificate) =
             parse_x509_certificate(certificate).map_err(|_| SubjectError::Unreadable)?;

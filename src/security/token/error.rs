@@ -14,7 +14,6 @@ use crate::security::subject::BadSubject;
 /// No part of the message comes from the token, so a caller can't forge log lines.
 #[derive(Clone, Copy, Debug, Error, PartialEq, Eq)]
 pub enum TokenError {
-    /// The token is too long.
     #[error("the token has more than {MAX_TOKEN_BYTES} bytes")]
     TooLong,
     /// The token isn't three parts in base64url, or its header isn't a JSON object with the right members.
@@ -31,10 +30,8 @@ pub enum TokenError {
     /// No key is for the token's algorithm, or not the key that the token names.
     #[error("no key is for the token's algorithm")]
     WrongAlgorithm,
-    /// The token names an unknown key.
     #[error("the token's key id is not known")]
     UnknownKey,
-    /// The token names no key, and there are too many to try each.
     #[error("the token has no key id, and there are too many keys to try each")]
     NoKeyId,
     /// None of the possible keys made the signature.
@@ -43,25 +40,19 @@ pub enum TokenError {
     /// The claims aren't a JSON object, or one is there twice.
     #[error("the token's claims are malformed")]
     MalformedClaims,
-    /// A required claim is missing.
     #[error("the token has no `{0}`")]
     MissingClaim(&'static str),
     /// A claim has the wrong type, or is out of range.
     #[error("the token's `{0}` is malformed")]
     BadClaim(&'static str),
-    /// The claim that names the caller isn't a valid subject.
     #[error("the token's subject: {0}")]
     BadSubject(#[from] BadSubject),
-    /// The token has expired.
     #[error("the token has expired")]
     Expired,
-    /// The token isn't valid yet.
     #[error("the token is not valid yet")]
     NotYetValid,
-    /// The token is for another audience.
     #[error("the token is for another audience")]
     WrongAudience,
-    /// The token is from another issuer.
     #[error("the token is from another issuer")]
     WrongIssuer,
 }
@@ -74,19 +65,12 @@ pub enum KeyError {
     File(#[from] FileError),
     /// The file doesn't hold a key that can be used here.
     #[error("the key file {}: {reason}", path.display())]
-    Unusable {
-        /// The file.
-        path: PathBuf,
-        /// The reason why the key is unusable.
-        reason: String,
-    },
-    /// There is no key to verify tokens with.
+    Unusable { path: PathBuf, reason: String },
     #[error("no key file is given to verify tokens with")]
     NoKeys,
     /// The leeway is longer than any sensible clock skew.
     #[error("a leeway of {0:?} is too much: at most {MAX_LEEWAY:?}")]
     LeewayTooLong(Duration),
-    /// Signing failed.
     #[error("signing failed: {0}")]
     Signing(String),
     /// The subject of a new token has an invalid name.

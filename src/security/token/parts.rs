@@ -61,9 +61,7 @@ pub(in crate::security) fn has_token_form(text: &str) -> bool {
 /// Header and claims of a token that was not verified: anybody can have written them.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Unverified {
-    /// The header.
     pub header: Map<String, Value>,
-    /// The claims.
     pub claims: Map<String, Value>,
 }
 

@@ -55,10 +55,6 @@ impl Verifier {
 
     /// Returns the claims of a token. One of the keys has to have signed it, and it has to be valid at `now_s`, in
     /// seconds since 1970.
-    ///
-    /// # Errors
-    ///
-    /// The token is rejected. The error says why, for logs.
     pub fn verify(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         self.verify_with_key(token, now_s).map(|(claims, _)| claims)
     }

@@ -13,10 +13,8 @@ pub enum UsersError {
     /// The file can't be read, or others can read it.
     #[error(transparent)]
     File(#[from] FileError),
-    /// A line is invalid.
     #[error("{}, line {line}: {reason}", path.display())]
     Line {
-        /// The file.
         path: PathBuf,
         /// The line's number, from 1.
         line: usize,

@@ -46,9 +46,6 @@ pub struct Users {
 
 impl Users {
     /// Reads a users file, which has to be readable only by its owner.
-    ///
-    /// # Errors
-    /// [`UsersError`].
     pub fn open(path: &Path) -> Result<Users, UsersError> {
         LiveValue::load(UsersSource::of(path)).map(Users::of)
     }
