@@ -1,9 +1,9 @@
 //! The RPCs of the peer port: Raft, gossip, and requests that are forwarded to the leader.
 
-use std::pin::Pin;
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::member::divergence::committed_in;
@@ -15,10 +15,9 @@ use super::peers::keepalive;
 use super::peers::peer::Peer;
 use super::peers::protocol::{INCOMPATIBLE, is_compatible};
 use super::raft::ChangeError;
-use super::requests::forwarded;
 use super::requests::peer_copy::record_lost;
+use super::requests::{bucket, forwarded, truncation};
 use super::runtime::machine::{now_us, spawn_blocking};
-use crate::cluster::requests::{bucket, truncation};
 use crate::error::StableCode;
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{FrameForm, Log, LogError, LogId, LogName, Offset};
@@ -26,6 +25,8 @@ use crate::service::{Record, ServiceError};
 use crate::wire::peers::peers_server::Peers;
 use crate::wire::peers::{self, Done, Route, entry};
 use crate::wire::v1;
+
+type Reply<T> = Result<Response<T>, Status>;
 
 pub(super) struct PeersService {
     pub(super) state: Arc<NodeState>,
@@ -97,8 +98,6 @@ impl PeersService {
     }
 }
 
-type Responses = Pin<Box<dyn Stream<Item = Result<peers::AppendEntriesResponse, Status>> + Send>>;
-
 /// Reserves the space for those entries that the WAL doesn't have yet.
 async fn reserve_entries(member: &Member, entries: &[peers::Entry]) -> Result<(), ServiceError> {
     member.disk.release_entries(member.consensus.visible().borrow().next_index);
@@ -138,25 +137,17 @@ async fn withheld_frames(
     }
 }
 
-type AppendResponses = Pin<Box<dyn Stream<Item = Result<peers::ProposalResponse, Status>> + Send>>;
-
 #[tonic::async_trait]
 impl Peers for PeersService {
-    type AppendStream = AppendResponses;
-    type ReplicateStream = Responses;
+    type AppendStream = BoxStream<'static, Result<peers::ProposalResponse, Status>>;
+    type ReplicateStream = BoxStream<'static, Result<peers::AppendEntriesResponse, Status>>;
 
-    async fn meet(
-        &self,
-        request: Request<peers::NodeInfo>,
-    ) -> Result<Response<peers::NodeInfo>, Status> {
+    async fn meet(&self, request: Request<peers::NodeInfo>) -> Reply<peers::NodeInfo> {
         self.state.peer_table.note_gossip(request.into_inner());
         Ok(Response::new(self.state.describe()))
     }
 
-    async fn promise(
-        &self,
-        request: Request<peers::PromiseRequest>,
-    ) -> Result<Response<peers::NodeInfo>, Status> {
+    async fn promise(&self, request: Request<peers::PromiseRequest>) -> Reply<peers::NodeInfo> {
         // The caller may be gone before the directory is complete.
         let state = Arc::clone(&self.state);
         let promised = tokio::spawn(async move { state.promise(request.into_inner()).await });
@@ -164,23 +155,21 @@ impl Peers for PeersService {
         promised.map(Response::new)
     }
 
-    async fn join(&self, request: Request<peers::Member>) -> Result<Response<Done>, Status> {
+    async fn join(&self, request: Request<peers::Member>) -> Reply<Done> {
         let new = request.into_inner();
         let member = self.state.member();
         let member = member.filter(|member| member.links.cluster == new.cluster);
         let member = member.ok_or_else(|| Status::failed_precondition("it is another cluster"))?;
         let peer = Peer { name: new.name, address: new.address };
-        member
-            .add_node(new.id, peer)
-            .await
-            .map_err(|error| Status::unavailable(error.to_string()))?;
+        let added = member.add_node(new.id, peer).await;
+        added.map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(Response::new(Done {}))
     }
 
     async fn append_entries(
         &self,
         request: Request<peers::AppendEntriesRequest>,
-    ) -> Result<Response<peers::AppendEntriesResponse>, Status> {
+    ) -> Reply<peers::AppendEntriesResponse> {
         let request = request.into_inner();
         let member = self.receive(&request).await?;
         let response = member.consensus.append_entries(request).await?;
@@ -191,7 +180,7 @@ impl Peers for PeersService {
     async fn replicate(
         &self,
         request: Request<Streaming<peers::AppendEntriesRequest>>,
-    ) -> Result<Response<Responses>, Status> {
+    ) -> Reply<Self::ReplicateStream> {
         let member = self.own_member()?;
         let state = Arc::clone(&self.state);
         let requests = request.into_inner().then(move |request| {
@@ -211,33 +200,25 @@ impl Peers for PeersService {
         Ok(keepalive::respond(responses))
     }
 
-    async fn vote(
-        &self,
-        request: Request<peers::VoteRequest>,
-    ) -> Result<Response<peers::VoteResponse>, Status> {
+    async fn vote(&self, request: Request<peers::VoteRequest>) -> Reply<peers::VoteResponse> {
         let request = request.into_inner();
         let member = self.member(request.route)?;
         let response = member.consensus.vote(request).await?;
-        Ok(Response::new(peers::VoteResponse {
-            incarnation: Some(member.links.incarnation),
-            ..response
-        }))
+        let incarnation = Some(member.links.incarnation);
+        Ok(Response::new(peers::VoteResponse { incarnation, ..response }))
     }
 
     async fn install_snapshot(
         &self,
         request: Request<peers::InstallSnapshotRequest>,
-    ) -> Result<Response<peers::RaftVote>, Status> {
+    ) -> Reply<peers::RaftVote> {
         let peers::InstallSnapshotRequest { route, vote, checkpoint } = request.into_inner();
         let unreadable = || Status::invalid_argument("the snapshot can't be read");
         let checkpoint = Checkpoint::decode(&checkpoint).ok_or_else(unreadable)?;
         self.member(route)?.receive_snapshot(vote, checkpoint).await.map(Response::new)
     }
 
-    async fn get_frames(
-        &self,
-        request: Request<peers::FramesRequest>,
-    ) -> Result<Response<peers::Frames>, Status> {
+    async fn get_frames(&self, request: Request<peers::FramesRequest>) -> Reply<peers::Frames> {
         let request = request.into_inner();
         let member = self.member(request.route)?;
         if request.with_producers {
@@ -279,7 +260,7 @@ impl Peers for PeersService {
     async fn get_outcomes(
         &self,
         request: Request<peers::OutcomesRequest>,
-    ) -> Result<Response<peers::Outcomes>, Status> {
+    ) -> Reply<peers::Outcomes> {
         let peers::OutcomesRequest { route, log, snapshot_next_index } = request.into_inner();
         let consensus = &self.member(route)?.consensus;
         if consensus.visible().borrow().next_index < snapshot_next_index {
@@ -298,25 +279,19 @@ impl Peers for PeersService {
     async fn take_over(
         &self,
         request: Request<peers::LeadershipTransferRequest>,
-    ) -> Result<Response<peers::LeadershipTransferResponse>, Status> {
+    ) -> Reply<peers::LeadershipTransferResponse> {
         let request = request.into_inner();
         let member = self.member(request.route)?;
         member.consensus.handle_leadership_transfer(request).await.map(Response::new)
     }
 
-    async fn get_entries(
-        &self,
-        request: Request<peers::EntriesRequest>,
-    ) -> Result<Response<peers::Entries>, Status> {
+    async fn get_entries(&self, request: Request<peers::EntriesRequest>) -> Reply<peers::Entries> {
         let peers::EntriesRequest { route, start, end, term } = request.into_inner();
         let copies = self.member(route)?.consensus.copies(start..end, term).await?;
         Ok(Response::new(copies))
     }
 
-    async fn get_record(
-        &self,
-        request: Request<peers::RecordRequest>,
-    ) -> Result<Response<v1::Record>, Status> {
+    async fn get_record(&self, request: Request<peers::RecordRequest>) -> Reply<v1::Record> {
         let peers::RecordRequest { route, offset, log } = request.into_inner();
         let record = self.read(route, log, move |log| log.committed().read(Offset(offset))).await?;
         Ok(Response::new(v1::Record::from(Record::from(record))))
@@ -325,16 +300,13 @@ impl Peers for PeersService {
     async fn append(
         &self,
         request: Request<Streaming<peers::Proposal>>,
-    ) -> Result<Response<AppendResponses>, Status> {
+    ) -> Reply<Self::AppendStream> {
         let member = self.own_member()?;
         let responses = forwarded::responses(member.clone(), request.into_inner());
         Ok(keepalive::respond(responses.map(Ok)))
     }
 
-    async fn get_read_index(
-        &self,
-        request: Request<Route>,
-    ) -> Result<Response<peers::ReadIndex>, Status> {
+    async fn get_read_index(&self, request: Request<Route>) -> Reply<peers::ReadIndex> {
         let member = self.member(Some(request.into_inner()))?;
         let index = member.consensus.read_index().await;
         let index = index.map_err(|_| Status::unavailable("it isn't the leader"))?;
@@ -344,7 +316,7 @@ impl Peers for PeersService {
     async fn ask_bucket(
         &self,
         request: Request<peers::BucketRequest>,
-    ) -> Result<Response<peers::BucketResponse>, Status> {
+    ) -> Reply<peers::BucketResponse> {
         let request = request.into_inner();
         self.member(request.route)?;
         Ok(Response::new(bucket::respond(&self.state, &request).await))
@@ -353,7 +325,7 @@ impl Peers for PeersService {
     async fn list_producers(
         &self,
         request: Request<peers::ProducersRequest>,
-    ) -> Result<Response<peers::ProducersResponse>, Status> {
+    ) -> Reply<peers::ProducersResponse> {
         let peers::ProducersRequest { route, topics } = request.into_inner();
         let term = self.member(route)?.consensus.leading_term();
         let topics = Vec::from_iter(topics.iter().filter_map(|name| LogName::new(name).ok()));
@@ -363,7 +335,7 @@ impl Peers for PeersService {
     async fn truncate(
         &self,
         request: Request<peers::TruncateRequest>,
-    ) -> Result<Response<peers::TruncateResponse>, Status> {
+    ) -> Reply<peers::TruncateResponse> {
         let peers::TruncateRequest { route, offset, log } = request.into_inner();
         let log =
             to_log(log).ok_or_else(|| Status::invalid_argument("the log's name isn't valid"))?;
@@ -382,10 +354,7 @@ impl Peers for PeersService {
         Ok(Response::new(peers::TruncateResponse { lowest_offset: lowest.0, rejection }))
     }
 
-    async fn change(
-        &self,
-        request: Request<peers::ChangeRequest>,
-    ) -> Result<Response<Done>, Status> {
+    async fn change(&self, request: Request<peers::ChangeRequest>) -> Reply<Done> {
         let peers::ChangeRequest { route, change } = request.into_inner();
         let change = change.ok_or_else(|| Status::invalid_argument("the message has no change"))?;
         let changed = self.member(route)?.change(change).await;

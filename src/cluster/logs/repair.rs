@@ -14,6 +14,7 @@ use tokio::time::sleep;
 use self::rewrite::repair_segment;
 use super::cluster_backend::ClusterBackend;
 use crate::cluster::member::local_member::Member;
+use crate::cluster::member::snapshot_copy::frames_request;
 use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::{Claim, Confirmation, RepairError};
@@ -180,13 +181,8 @@ async fn ask_peers(member: &Member, claim: Claim) -> Option<Confirmation> {
 }
 
 async fn ask(member: &Member, peer: u64, claim: Claim) -> Answer {
-    let request = FramesRequest {
-        log: claim.log.0,
-        start: claim.offset.0,
-        end: claim.offset.next().0,
-        wants_confirmation: true,
-        ..FramesRequest::default()
-    };
+    let mut request = frames_request(claim.log, claim.offset..claim.offset.next());
+    request.wants_confirmation = true;
     let response = match peer_copy::fetch_frames(member, peer, request).await {
         Ok(response) => response,
         Err(failure) if peer_copy::lacks_record(member, peer, &failure) => return Answer::Lost,

@@ -21,4 +21,4 @@ pub(super) mod producer_scans;
 mod receiving;
 pub(super) mod request;
 pub(super) mod sequencer;
-mod snapshot_copy;
+pub(super) mod snapshot_copy;

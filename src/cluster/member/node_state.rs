@@ -15,7 +15,7 @@ use super::disk::Disk;
 use super::divergence;
 use super::local_member::Member;
 use super::sequencer::Sequencer;
-use crate::cluster::peers::channels::{ChannelKind, Channels};
+use crate::cluster::peers::channels::{ChannelKind, Channels, with_timeout};
 use crate::cluster::peers::inbound::Inbound;
 use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::to_members;
@@ -315,9 +315,7 @@ impl NodeState {
     /// Exchanges gossip with the node at `address`.
     pub(crate) async fn gossip_with(&self, address: &str) -> Result<NodeInfo, Status> {
         let mut client = self.channels.to(address, ChannelKind::Heartbeat)?;
-        let gossip = timeout(GOSSIP_TIMEOUT, client.meet(self.describe())).await;
-        let late = |_| Status::deadline_exceeded(format!("no response within {GOSSIP_TIMEOUT:?}"));
-        let info = gossip.map_err(late)??.into_inner();
+        let info = with_timeout(GOSSIP_TIMEOUT, client.meet(self.describe())).await?;
         // A list of addresses may have this node's own.
         if self.member().is_none_or(|member| member.id() != info.id) {
             self.peer_table.note_gossip(info.clone());

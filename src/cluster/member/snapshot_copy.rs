@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::{Response, Status};
 
 use super::disk::{Claimant, Reservation, Space};
 use super::local_member::Member;
-use crate::cluster::peers::channels::ChannelKind;
+use crate::cluster::peers::channels::{ChannelKind, with_timeout};
 use crate::cluster::peers::peer_table::MAX_SILENCE;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::node::replica::{Checkpoint, Extent, LogCopy, Replica};
@@ -249,7 +249,8 @@ impl Member {
         let copied = copy.missing().start;
         let filled = if copy.needs_later_snapshot() { Filled::Short } else { Filled::Whole };
         let producers = if copied == end && end > Offset(0) && !copy.needs_later_snapshot() {
-            self.fetch_producers(source, id, end).await
+            let request = FramesRequest { with_producers: true, ..source.request(id, end..end) };
+            self.fetch_frames(source, request).await.map(|response| Vec::from(response.producers))
         } else {
             Ok(Vec::new())
         };
@@ -317,15 +318,17 @@ pub(super) struct SnapshotSource {
 impl SnapshotSource {
     fn request(self, id: LogId, range: Range<Offset>) -> FramesRequest {
         FramesRequest {
-            log: id.0,
-            start: range.start.0,
-            end: range.end.0,
             snapshot_next_index: Some(self.next_index),
             accepts_batches: self.accepts_batches,
             accepts_fast_codecs: self.accepts_fast_codecs,
-            ..FramesRequest::default()
+            ..frames_request(id, range)
         }
     }
+}
+
+/// A request for the first frames of a range, without a route or any option.
+pub(crate) fn frames_request(log: LogId, Range { start, end }: Range<Offset>) -> FramesRequest {
+    FramesRequest { log: log.0, start: start.0, end: end.0, ..FramesRequest::default() }
 }
 
 impl From<Frames> for peers::Frames {
@@ -389,7 +392,7 @@ impl Member {
             .then(|| peers::Frames { lowest_offset: Some(lowest), ..peers::Frames::default() })
     }
 
-    /// The response to [`Member::fetch_producers`]. It doesn't depend on which records the log still has.
+    /// The response to a request for a producer table. It doesn't depend on which records the log still has.
     pub(crate) async fn serve_producers(
         &self,
         request: &FramesRequest,
@@ -412,17 +415,6 @@ impl Member {
         range: Range<Offset>,
     ) -> Result<peers::Frames, Status> {
         self.fetch_frames(source, source.request(id, range)).await
-    }
-
-    /// The producer table of a log that has reached `end`.
-    async fn fetch_producers(
-        &self,
-        source: &mut SnapshotSource,
-        id: LogId,
-        end: Offset,
-    ) -> Result<Vec<u8>, Status> {
-        let request = FramesRequest { with_producers: true, ..source.request(id, end..end) };
-        Ok(self.fetch_frames(source, request).await?.producers.into())
     }
 
     /// A log's outcomes, from a peer that has applied the snapshot. `None` if the cluster has deleted the log.
@@ -478,14 +470,12 @@ impl Member {
         call: impl FnOnce(PeersClient<Channel>, Option<Route>) -> F,
     ) -> Result<T, Status> {
         let response = call(self.client(peer, ChannelKind::Entries)?, Some(self.links.route(peer)));
-        let response = tokio::select! {
+        tokio::select! {
             biased;
             // Without that peer the quorum needs this node, so the copy must not wait for the timeout.
-            () = self.wait_until_unavailable(peer) => return Err(Status::unavailable(PEER_UNAVAILABLE)),
-            response = timeout(FETCH_TIMEOUT, response) => response,
-        };
-        let late = |_| Status::deadline_exceeded(format!("no response within {FETCH_TIMEOUT:?}"));
-        Ok(response.map_err(late)??.into_inner())
+            () = self.wait_until_unavailable(peer) => Err(Status::unavailable(PEER_UNAVAILABLE)),
+            response = with_timeout(FETCH_TIMEOUT, response) => response,
+        }
     }
 
     async fn wait_until_unavailable(&self, peer: u64) {

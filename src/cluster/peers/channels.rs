@@ -7,8 +7,9 @@ use std::time::Duration;
 use hyper::Uri;
 use hyper_util::rt::TokioIo;
 use tokio::runtime::Handle;
-use tonic::Status;
+use tokio::time::timeout;
 use tonic::transport::Endpoint;
+use tonic::{Response, Status};
 use tower::service_fn;
 
 use crate::cluster::runtime::machine::connect_lazily;
@@ -104,6 +105,15 @@ impl Channels {
         let _entered = self.runtime.enter();
         Ok(Channel::new(connect_lazily(&endpoint, connector), coalescer))
     }
+}
+
+pub(crate) async fn with_timeout<T>(
+    within: Duration,
+    call: impl Future<Output = Result<Response<T>, Status>>,
+) -> Result<T, Status> {
+    let responded = timeout(within, call).await;
+    let late = || Status::deadline_exceeded(format!("no response within {within:?}"));
+    responded.map_err(|_| late())?.map(Response::into_inner)
 }
 
 /// Connects to a peer. The error becomes the message of the call's status, and names the resolved addresses.

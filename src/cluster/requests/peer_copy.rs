@@ -7,6 +7,7 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 use crate::cluster::member::local_member::Member;
+use crate::cluster::member::snapshot_copy::frames_request;
 use crate::cluster::peers::channels::ChannelKind;
 use crate::log::{Frames, LogError, LogId, Offset, Outcomes, PackStatus, RecordOutcome};
 use crate::service::{Chunk, Record, ScanLimits};
@@ -65,13 +66,7 @@ pub(crate) async fn scan_from_peer(
     for peer in peers(member) {
         let Ok(mut client) = member.client(peer, ChannelKind::Entries) else { continue };
         let route = Some(member.links.route(peer));
-        let request = FramesRequest {
-            route,
-            log: log.0,
-            start: start.0,
-            end: end.0,
-            ..FramesRequest::default()
-        };
+        let request = FramesRequest { route, ..frames_request(log, start..end) };
         let Ok(Ok(response)) = timeout(RPC_TIMEOUT, client.get_frames(request)).await else {
             continue;
         };
@@ -88,25 +83,6 @@ pub(crate) async fn scan_from_peer(
 
     *member.links.damage.better_peer.lock() = readable_at;
     None
-}
-
-/// A peer's first frames of a range, for a repair that needs them compacted up to `min_compacted_to`. The request names
-/// no snapshot, because that would pause the compaction for which the repair may wait.
-pub(crate) async fn fetch_for_repair(
-    member: &Member,
-    peer: u64,
-    log: LogId,
-    range: Range<Offset>,
-    min_compacted_to: Offset,
-) -> Result<Frames, Status> {
-    let request = FramesRequest {
-        log: log.0,
-        start: range.start.0,
-        end: range.end.0,
-        min_compacted_to: min_compacted_to.0,
-        ..FramesRequest::default()
-    };
-    fetch_frames(member, peer, request).await.map(Frames::from)
 }
 
 pub(crate) async fn fetch_frames(

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use tonic::{Code, Status};
 
 use crate::cluster::logs::cluster_backend::ClusterBackend;
+use crate::cluster::member::snapshot_copy::frames_request;
 use crate::cluster::requests::peer_copy::{self, lacks_record};
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::log::node::replica::{AppliedLog, Protection, RepairError, Replica, SegmentRepair};
@@ -234,9 +235,11 @@ impl Rewriter {
         min_compacted_to: Offset,
     ) -> Result<Option<Frames>, Status> {
         let RepairSource::Peer(peer) = source else { return Ok(None) };
-        let member = &self.backend.member;
-        let fetched =
-            peer_copy::fetch_for_repair(member, peer, self.log.id, range, min_compacted_to).await;
+        // The request names no snapshot, because that would pause the compaction for which the repair may wait.
+        let mut request = frames_request(self.log.id, range);
+        request.min_compacted_to = min_compacted_to.0;
+        let response = peer_copy::fetch_frames(&self.backend.member, peer, request).await;
+        let fetched = response.map(Frames::from);
         match &fetched {
             Ok(frames) => self.fetched_bytes += frames.bytes.len() as u64,
             // The peer is damaged only at this offset.

@@ -1,6 +1,5 @@
 //! The links from this node to its peers: routing, and the fencing checks on their responses.
 
-use std::future::Future;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,12 +8,12 @@ use openraft::errors::{RPCError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{AppendError, AppendResult, VoteRequest, VoteResponse};
 use openraft::type_config::alias::EntryOf;
-use tokio::time::{sleep, timeout};
-use tonic::{Response, Status};
+use tokio::time::sleep;
+use tonic::Status;
 
 use super::check_quorum::CheckQuorum;
 use super::in_flight::SentRange;
-use crate::cluster::peers::channels::{ChannelKind, Channels};
+use crate::cluster::peers::channels::{ChannelKind, Channels, with_timeout};
 use crate::cluster::peers::local_damage::Damage;
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
@@ -147,15 +146,6 @@ impl Link {
 
 pub(crate) fn unreachable(status: Status) -> Unreachable<Types> {
     Unreachable::from_string(status.message())
-}
-
-pub(crate) async fn with_timeout<T>(
-    within: Duration,
-    call: impl Future<Output = Result<Response<T>, Status>>,
-) -> Result<T, Status> {
-    let responded = timeout(within, call).await;
-    let late = || Status::deadline_exceeded(format!("no response within {within:?}"));
-    responded.map_err(|_| late())?.map(Response::into_inner)
 }
 
 /// The pause before all peers are asked again.

@@ -19,8 +19,8 @@ use tokio::time::{Duration, Interval, MissedTickBehavior, interval};
 use tonic::{Response, Status, Streaming};
 
 use super::in_flight::{InFlightRequests, SentRange};
-use super::links::{ENTRIES_TIMEOUT, Link, Links, unreachable, with_timeout};
-use crate::cluster::peers::channels::ChannelKind;
+use super::links::{ENTRIES_TIMEOUT, Link, Links, unreachable};
+use crate::cluster::peers::channels::{ChannelKind, with_timeout};
 use crate::cluster::peers::keepalive::{self, is_keepalive};
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::messages;
