@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::future::{Future, ready};
+use std::future::ready;
 use std::io;
 use std::ops::Range;
 use std::pin::pin;
@@ -83,7 +83,7 @@ impl Consensus {
         let quorum = links.quorum.clone();
         let raft = Raft::new(links.from, Arc::new(config), links, store, machine);
         // openraft spawns its tasks on the runtime that creates it.
-        let raft = thread.spawn(raft).await.map_err(io::Error::other)?;
+        let raft = thread.runtime().spawn(raft).await.map_err(io::Error::other)?;
         let raft = raft.map_err(stopped)?;
 
         let leader_timeout = 2 * timing.election;
@@ -103,7 +103,10 @@ impl Consensus {
         // Once openraft responds, its metrics have the membership.
         consensus.raft.is_initialized().await.map_err(stopped)?;
         consensus.log.disk_full.allow_waits();
-        consensus.lead_if_alone().await;
+        // A sole voter needn't wait for the election timeout.
+        if consensus.log.is_sole_voter() {
+            let _ = consensus.raft.trigger().elect(false).await;
+        }
         Ok(consensus)
     }
 
@@ -112,14 +115,7 @@ impl Consensus {
         &self,
         task: impl Future<Output = T> + Send + 'static,
     ) -> JoinHandle<T> {
-        self.thread.spawn(tokio::task::unconstrained(task))
-    }
-
-    /// A sole voter needn't wait for the election timeout.
-    async fn lead_if_alone(&self) {
-        if self.log.is_sole_voter() {
-            let _ = self.raft.trigger().elect(false).await;
-        }
+        self.thread.runtime().spawn(tokio::task::unconstrained(task))
     }
 
     /// Bootstraps a cluster with these voters, all of which must have promised to join it. Idempotent.
@@ -257,16 +253,14 @@ pub(crate) struct Leadership {
 impl Consensus {
     /// The last leader that this node followed, or was. It may be gone by now.
     pub(crate) fn leadership(&self) -> Option<Leadership> {
-        let metrics = self.raft.metrics();
-        let vote = metrics.borrow_watched().vote;
+        let vote = self.raft.metrics().borrow_watched().vote;
         let leadership = Leadership { leader: vote.leader_id.voted_for, term: vote.leader_id.term };
         vote.committed.then_some(leadership)
     }
 
     /// One past the commit index, as the leader last announced it. This node may not have that entry yet.
     pub(crate) fn committed_end(&self) -> u64 {
-        let metrics = self.raft.metrics();
-        let committed = metrics.borrow_watched().cluster_committed;
+        let committed = self.raft.metrics().borrow_watched().cluster_committed;
         committed.map_or(0, |committed| committed.index + 1)
     }
 

@@ -2,7 +2,6 @@
 //! quorum overlaps each new one, as it does if only one voter is added or removed.
 
 use std::collections::BTreeSet;
-use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 

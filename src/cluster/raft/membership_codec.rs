@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 
+use bytes::Buf;
 use openraft::Membership;
 
 use crate::cluster::peers::peer::Peer;
@@ -45,16 +46,16 @@ pub(crate) fn decode(mut bytes: &[u8]) -> io::Result<Membership<u64, Peer>> {
 type Decoded = (Vec<BTreeSet<u64>>, BTreeMap<u64, Peer>);
 
 fn decode_next(bytes: &mut &[u8]) -> Option<Decoded> {
-    let [VERSION] = take(bytes)? else { return None };
+    let Ok(VERSION) = bytes.try_get_u8() else { return None };
     let mut voters = Vec::new();
-    for _ in 0..take_count(bytes)? {
-        let n_voters = take_count(bytes)?;
-        let set = (0..n_voters).map(|_| take(bytes).map(u64::from_le_bytes));
+    for _ in 0..bytes.try_get_u32_le().ok()? {
+        let n_voters = bytes.try_get_u32_le().ok()?;
+        let set = (0..n_voters).map(|_| bytes.try_get_u64_le().ok());
         voters.push(set.collect::<Option<_>>()?);
     }
     let mut members = BTreeMap::new();
-    for _ in 0..take_count(bytes)? {
-        let member = u64::from_le_bytes(take(bytes)?);
+    for _ in 0..bytes.try_get_u32_le().ok()? {
+        let member = bytes.try_get_u64_le().ok()?;
         let name = take_text(bytes)?;
         let address = take_text(bytes)?;
         members.insert(member, Peer { name, address });
@@ -63,20 +64,8 @@ fn decode_next(bytes: &mut &[u8]) -> Option<Decoded> {
 }
 
 fn take_text(bytes: &mut &[u8]) -> Option<String> {
-    let n_bytes = take_count(bytes)? as usize;
-    let (text, rest) = bytes.split_at_checked(n_bytes)?;
-    *bytes = rest;
-    String::from_utf8(text.to_vec()).ok()
-}
-
-fn take_count(bytes: &mut &[u8]) -> Option<u32> {
-    take(bytes).map(u32::from_le_bytes)
-}
-
-fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
-    let (taken, rest) = bytes.split_first_chunk()?;
-    *bytes = rest;
-    Some(*taken)
+    let n_bytes = bytes.try_get_u32_le().ok()? as usize;
+    String::from_utf8(bytes.split_off(..n_bytes)?.to_vec()).ok()
 }
 
 // Reads and creates an encoded membership, for offline operations.

@@ -29,12 +29,8 @@ pub(crate) fn from_id(id: LogIdOf<Types>) -> peers::EntryId {
     peers::EntryId { index, term }
 }
 
-fn to_entry_id(id: peers::EntryId) -> EntryId {
-    EntryId { index: id.index, term: id.term }
-}
-
 pub(crate) fn to_id(id: peers::EntryId) -> LogIdOf<Types> {
-    log_id(to_entry_id(id))
+    log_id(EntryId { index: id.index, term: id.term })
 }
 
 pub(crate) fn from_vote(vote: &VoteOf<Types>) -> peers::RaftVote {
@@ -236,11 +232,8 @@ pub(crate) fn from_transfer(
 pub(crate) fn to_transfer(
     request: peers::LeadershipTransferRequest,
 ) -> Result<TransferLeaderRequest<Types>, Status> {
-    Ok(TransferLeaderRequest::new(
-        to_vote(request.vote)?,
-        request.successor,
-        request.last.map(to_id),
-    ))
+    let last = request.last.map(to_id);
+    Ok(TransferLeaderRequest::new(to_vote(request.vote)?, request.successor, last))
 }
 
 #[cfg(test)]

@@ -22,8 +22,7 @@ mod storage;
 pub(super) mod tests;
 mod types;
 
-pub(crate) use self::consensus::Leadership;
-pub(crate) use self::consensus::{COMMIT_TIMEOUT, Consensus, ProposeError};
+pub(crate) use self::consensus::{COMMIT_TIMEOUT, Consensus, Leadership, ProposeError};
 pub(crate) use self::membership_changes::{ChangeError, ChangeLock, Changed};
 pub(crate) use self::membership_codec::{list_of_one, read_list};
 pub(crate) use self::network::links::Links;

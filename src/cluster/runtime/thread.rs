@@ -1,14 +1,12 @@
 //! A single-threaded runtime for openraft, the tasks that feed it, and the peer connections. They pass work to each
 //! other several times per append, and waking another thread each time would cost more than the work.
 
-use std::future::Future;
 use std::io;
 use std::sync::Arc;
 use std::thread;
 
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
 /// A thread that runs tasks. It ends, and its tasks with it, when the last clone is dropped.
 #[derive(Clone, Debug)]
@@ -40,12 +38,5 @@ impl TaskThread {
     /// Where its tasks run.
     pub(crate) fn runtime(&self) -> &Handle {
         &self.runtime
-    }
-
-    pub(crate) fn spawn<T: Send + 'static>(
-        &self,
-        task: impl Future<Output = T> + Send + 'static,
-    ) -> JoinHandle<T> {
-        self.runtime.spawn(task)
     }
 }

@@ -1,7 +1,6 @@
 //! Check quorum: a leader that no quorum responds to stops its heartbeats for a while. Followers that still hear it
 //! would otherwise reject every vote request, and no other leader could be elected. A leader steps down in the same way.
 
-use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -93,12 +92,6 @@ impl CheckQuorum {
         let elapsed =
             watched.commit.elapsed(is_waiting.then_some((metrics.current_term, committed)));
         if is_waiting { elapsed } else { Duration::ZERO }
-    }
-}
-
-impl fmt::Debug for CheckQuorum {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("CheckQuorum").finish_non_exhaustive()
     }
 }
 

@@ -28,7 +28,7 @@ use crate::wire::peers::{self, EntriesRequest, Incarnation, Route};
 pub(crate) const ENTRIES_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The links from this node to all peers.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Links {
     pub(crate) cluster: u64,
     pub(crate) from: u64,
@@ -67,7 +67,6 @@ impl Links {
 }
 
 /// The link to one peer.
-#[derive(Debug)]
 pub(crate) struct Link {
     pub(crate) links: Links,
     pub(crate) to: u64,
@@ -115,11 +114,8 @@ impl Link {
         peer_table.note_response(self.to);
         match &response {
             Ok(last) if *last == sent.last => {
-                peer_table.note_matched(
-                    self.to,
-                    sent.term,
-                    sent.last.map_or(0, |last| last.index + 1),
-                );
+                let end = sent.last.map_or(0, |last| last.index + 1);
+                peer_table.note_matched(self.to, sent.term, end);
                 peer_table.acknowledge(self.to, sent.committed().map_or(0, |index| index + 1));
             }
             Err(AppendError::Conflict { log_id: previous, .. })
@@ -183,12 +179,8 @@ impl Links {
         term: Option<u64>,
     ) -> Result<Vec<EntryOf<Types>>, Status> {
         let mut client = self.to(id, &Peer::default(), ChannelKind::Entries)?;
-        let request = EntriesRequest {
-            route: Some(self.route(id)),
-            start: range.start,
-            end: range.end,
-            term,
-        };
+        let route = Some(self.route(id));
+        let request = EntriesRequest { route, start: range.start, end: range.end, term };
         let response = with_timeout(ENTRIES_TIMEOUT, client.get_entries(request)).await?;
         let entries: Vec<_> =
             response.entries.into_iter().map(messages::to_entry).collect::<Result<_, _>>()?;

@@ -1,6 +1,5 @@
 //! The RPCs that openraft sends: heartbeats, replication, votes, snapshots and leadership transfers.
 
-use std::future::Future;
 use std::sync::Arc;
 use std::task::Poll;
 
@@ -186,16 +185,14 @@ where
         let call = client.replicate(keepalive::request(unsent));
         let responses = with_timeout(OPEN_TIMEOUT, call).await.map_err(unreachable)?;
 
-        let is_complete = false;
-        let in_flight = InFlightRequests::new();
         let mut checks = interval(CHECK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut call = ReplicationStream {
             link,
             requests,
-            is_complete,
+            is_complete: false,
             messages,
-            in_flight,
+            in_flight: InFlightRequests::new(),
             responses,
             checks,
             _open: open,

@@ -2,6 +2,7 @@
 //!
 //! Invariants
 //! - An entry is reported as flushed only once it and all before it are durable, and in append order.
+//! - The commit index that openraft reads back is never ahead of the WAL.
 //! - Nothing is purged beyond the checkpoint, whatever openraft asks.
 
 use std::collections::VecDeque;
@@ -28,13 +29,14 @@ pub(crate) struct LogStore {
     log: SharedLog,
     /// The links over which entries that are damaged here are fetched from peers.
     links: Option<Links>,
-    threads: DiskThreads,
+    /// The writer thread and the fsync thread end when this is dropped.
+    writes: UnboundedSender<Write>,
 }
 
 impl LogStore {
     pub(crate) fn new(log: SharedLog, links: Option<Links>) -> io::Result<LogStore> {
-        let threads = DiskThreads::start(&log)?;
-        Ok(LogStore { log, links, threads })
+        let writes = start_threads(&log)?;
+        Ok(LogStore { log, links, writes })
     }
 }
 
@@ -55,10 +57,17 @@ impl RaftLogStorage<Types> for LogStore {
         self.log.write_blocking(move |member| member.save_vote(vote)).await
     }
 
+    /// Notes that an entry is committed, for the next start. Does nothing if the WAL doesn't have it yet.
     async fn save_committed(&mut self, committed: Option<LogIdOf<Types>>) -> io::Result<()> {
-        match committed {
-            Some(committed) => self.log.commit(entry_id(committed)).await,
-            None => Ok(()),
+        let Some(id) = committed.map(entry_id) else { return Ok(()) };
+        let commit = move |wal: &MemberLog| match wal.id_at(id.index)? == Some(id) {
+            true => wal.commit(id.index),
+            false => Ok(()),
+        };
+        // Only old entries need disk I/O.
+        match self.log.wal.remembers(id.index) {
+            true => commit(&self.log.wal).map_err(io::Error::other),
+            false => blocking(&self.log.wal, commit).await,
         }
     }
 
@@ -66,16 +75,23 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(self.log.wal.committed().map(log_id))
     }
 
-    async fn append<I>(&mut self, entries: I, written: IOFlushed<Types>) -> io::Result<()>
+    /// Returns once the entries can be read.
+    async fn append<I>(&mut self, entries: I, flushed: IOFlushed<Types>) -> io::Result<()>
     where
         I: IntoIterator<Item = EntryOf<Types>> + Send,
         I::IntoIter: Send,
     {
-        self.threads.append(entries.into_iter().collect(), written).await
+        let (written, done) = oneshot::channel();
+        // If the thread has ended, the other end is dropped as well.
+        let _ =
+            self.writes.send(Write { entries: entries.into_iter().collect(), flushed, written });
+        done.await.unwrap_or_else(|_| Err(io::Error::other("the thread that writes has ended")))
     }
 
     async fn truncate_after(&mut self, last: Option<LogIdOf<Types>>) -> io::Result<()> {
-        self.log.truncate_after(last.map(|last| last.index)).await
+        let last = last.map(|last| last.index);
+        self.log.cache.clear();
+        self.log.write_blocking(move |wal| wal.undo_after(last)).await
     }
 
     async fn purge(&mut self, last: LogIdOf<Types>) -> io::Result<()> {
@@ -86,9 +102,6 @@ impl RaftLogStorage<Types> for LogStore {
     }
 }
 
-// The writer thread and the fsync thread. The next entries are written during an fsync, and the Raft thread never
-// blocks on either.
-
 /// Entries to be written.
 struct Write {
     entries: Vec<EntryOf<Types>>,
@@ -98,49 +111,32 @@ struct Write {
     written: oneshot::Sender<io::Result<()>>,
 }
 
-/// The threads end when this is dropped.
-pub(crate) struct DiskThreads {
-    writes: UnboundedSender<Write>,
-}
-
-impl DiskThreads {
-    pub(crate) fn start(log: &SharedLog) -> io::Result<DiskThreads> {
-        let (appended, unsynced) = mpsc::unbounded_channel();
-        let synced = log.clone();
-        let mut evicted = Evicted::default();
-        start_worker("proglog-sync", unsynced, move |appends| {
-            sync(&synced, appends);
-            synced.wal.evict_old_pages(&mut evicted);
-        })?;
-        let (writes, waiting) = mpsc::unbounded_channel();
-        let log = log.clone();
-        start_worker("proglog-write", waiting, move |writes| {
-            for Write { entries, flushed, written } in writes {
-                // The fsync begins before Raft has learned of the write.
-                let done = write(&log, &entries).and_then(|()| {
-                    let is_taken = appended.send(flushed).is_ok();
-                    is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
-                });
-                if done.is_ok() {
-                    log.cache.add(entries);
-                }
-                let _ = written.send(done);
+/// Starts the writer thread and the fsync thread. The next entries are written during an fsync, and the Raft thread
+/// never blocks on either.
+fn start_threads(log: &SharedLog) -> io::Result<UnboundedSender<Write>> {
+    let (appended, unsynced) = mpsc::unbounded_channel();
+    let synced = log.clone();
+    let mut evicted = Evicted::default();
+    start_worker("proglog-sync", unsynced, move |appends| {
+        sync(&synced, appends);
+        synced.wal.evict_old_pages(&mut evicted);
+    })?;
+    let (writes, waiting) = mpsc::unbounded_channel();
+    let log = log.clone();
+    start_worker("proglog-write", waiting, move |writes| {
+        for Write { entries, flushed, written } in writes {
+            // The fsync begins before Raft has learned of the write.
+            let done = write(&log, &entries).and_then(|()| {
+                let is_taken = appended.send(flushed).is_ok();
+                is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
+            });
+            if done.is_ok() {
+                log.cache.add(entries);
             }
-        })?;
-        Ok(DiskThreads { writes })
-    }
-
-    /// Appends entries. Returns once they can be read.
-    pub(crate) async fn append(
-        &self,
-        entries: Vec<EntryOf<Types>>,
-        flushed: IOFlushed<Types>,
-    ) -> io::Result<()> {
-        let (written, done) = oneshot::channel();
-        // If the thread has ended, the other end is dropped as well.
-        let _ = self.writes.send(Write { entries, flushed, written });
-        done.await.unwrap_or_else(|_| Err(io::Error::other("the thread that writes has ended")))
-    }
+            let _ = written.send(done);
+        }
+    })?;
+    Ok(writes)
 }
 
 fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {
@@ -203,10 +199,8 @@ impl LogReader {
                 let id = id.ok().flatten();
                 let Some(copies) = links.fetch_entries(range, id.map(|id| id.term)).await else {
                     let id = id.or_else(|| self.log.wal.inferred_id(start));
-                    return Ok(vec![without_data(
-                        &self.log.wal,
-                        id.ok_or_else(|| missing(start))?,
-                    )?]);
+                    let id = id.ok_or_else(|| missing(start))?;
+                    return Ok(vec![without_data(&self.log.wal, id)?]);
                 };
                 copies
             }

@@ -2,7 +2,7 @@
 //!
 //! - `log_store`, `state_machine`: the traits of openraft; the last one builds and installs snapshots
 //! - `shared_log`: what they share, and how far clients see the logs
-//! - `entry_cache`: the writer and fsync threads, and the newest entries
+//! - `entry_cache`: the newest entries
 
 pub(super) mod entry_cache;
 pub(super) mod log_store;

@@ -1,8 +1,6 @@
 //! The storage that openraft's log store and state machine share: the WAL and the logs of this node.
 //!
-//! Invariants
-//! - The commit index that openraft reads back is never ahead of the WAL.
-//! - Disk I/O runs on threads that may block.
+//! Invariant: disk I/O runs on threads that may block.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -21,7 +19,7 @@ use crate::cluster::raft::types::{Types, entry_id, raft_entry, wal_entry};
 use crate::cluster::runtime::machine::{may_sleep, spawn_blocking};
 use crate::locks::{Condvar, Mutex, MutexGuard};
 use crate::log::node::replica::{Checkpoint, FrameSource, Replica, WalEntry};
-use crate::log::node::wal::{EntryId, MemberLog};
+use crate::log::node::wal::MemberLog;
 use crate::log::{LogError, LogId, Offset};
 
 /// The read size for one replication request or one step of the applier, counted without compression. A larger entry is
@@ -219,25 +217,6 @@ impl SharedLog {
         let wal = Arc::clone(&self.wal);
         let read = spawn_blocking(move || read_message(&wal, range));
         read.await.map_err(|_| LogError::Panicked)?
-    }
-
-    /// Truncates the tail after this entry.
-    pub(crate) async fn truncate_after(&self, last: Option<u64>) -> io::Result<()> {
-        self.cache.clear();
-        self.write_blocking(move |member| member.undo_after(last)).await
-    }
-
-    /// Notes that an entry is committed, for the next start. Does nothing if the WAL doesn't have it yet.
-    pub(crate) async fn commit(&self, id: EntryId) -> io::Result<()> {
-        let commit = move |wal: &MemberLog| match wal.id_at(id.index)? == Some(id) {
-            true => wal.commit(id.index),
-            false => Ok(()),
-        };
-        // Only old entries need disk I/O.
-        match self.wal.remembers(id.index) {
-            true => commit(&self.wal).map_err(io::Error::other),
-            false => blocking(&self.wal, commit).await,
-        }
     }
 }
 
