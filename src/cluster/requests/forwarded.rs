@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, FuturesOrdered};
 use futures_util::{Stream, StreamExt};
 use tonic::Streaming;
 use tracing::Instrument;
 
-use super::forward::OutcomeFuture;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::LeaderRequest;
@@ -23,7 +23,7 @@ struct Forwarded {
     messages: Streaming<peers::Proposal>,
     /// The route of the stream's first message.
     route: Option<Route>,
-    pending: FuturesOrdered<OutcomeFuture>,
+    pending: FuturesOrdered<BoxFuture<'static, Outcome>>,
 }
 
 /// The outcomes, in the order of the requests.
@@ -56,7 +56,7 @@ impl Forwarded {
     }
 
     /// Returns the future of a request's outcome. A span in the client's trace covers the wait.
-    fn submit(&mut self, mut proposal: peers::Proposal) -> OutcomeFuture {
+    fn submit(&mut self, mut proposal: peers::Proposal) -> BoxFuture<'static, Outcome> {
         let route = *self.route.get_or_insert(proposal.route.unwrap_or_default());
         if route.cluster != self.member.links.cluster || route.to != self.member.id() {
             return Box::pin(async { Outcome::NotLeader });

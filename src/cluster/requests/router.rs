@@ -4,16 +4,19 @@
 //! - A request is retried only if it certainly had no effect.
 //! - Requests are never reordered: if a later one was accepted, an earlier one fails instead of being retried.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::future::poll_fn;
 use std::mem;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use tracing::Span;
 
-use super::forward::{Forward, InFlight, OutcomeFuture};
+use super::forward::Forward;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::LeaderRequest;
@@ -34,7 +37,15 @@ const CLOSE_WAIT: Duration = Duration::from_secs(5);
 /// How often to check for timeouts, and whether the queue was closed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
+/// After this long without a result, a request's outcome is reported as unknown.
+const RESULT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a deposed leader may take to deliver its results.
+const OLD_LEADER_WAIT: Duration = Duration::from_secs(1);
+
 const MAX_IN_FLIGHT: usize = 4096;
+
+type OutcomeFuture = BoxFuture<'static, Outcome>;
 
 /// A request that a client waits for.
 pub(crate) struct Submission {
@@ -61,10 +72,44 @@ struct Routed {
     span: Span,
 }
 
+/// A request that a leader has got, and that awaits its result.
+struct InFlight {
+    routed: Routed,
+    result: OutcomeFuture,
+    leader: u64,
+    since: Instant,
+    /// Since when another node has been the leader.
+    replaced: Option<Instant>,
+    has_timed_out: bool,
+}
+
+impl InFlight {
+    fn new(routed: Routed, leader: u64, result: OutcomeFuture) -> InFlight {
+        let since = Instant::now();
+        InFlight { routed, result, leader, since, replaced: None, has_timed_out: false }
+    }
+}
+
+/// Takes the oldest request once it has a result. Only that one is polled: entries commit in order, so most others are
+/// ready by then. The result's future stays in the queue, so a wait for it is cancel-safe.
+fn poll_oldest(
+    sent: &mut VecDeque<InFlight>,
+    context: &mut Context<'_>,
+) -> Poll<(Routed, Outcome)> {
+    let Some(first) = sent.front_mut() else { return Poll::Pending };
+    let result = match first.result.as_mut().poll(context) {
+        Poll::Ready(result) => result,
+        Poll::Pending if first.has_timed_out => Outcome::Unknown,
+        Poll::Pending => return Poll::Pending,
+    };
+    sent.pop_front().map_or(Poll::Pending, |first| Poll::Ready((first.routed, result)))
+}
+
 pub(crate) struct Router {
     member: Member,
     n_requests: u64,
-    in_flight: InFlight<Routed>,
+    /// In the order in which they were sent.
+    in_flight: VecDeque<InFlight>,
     /// Requests rejected with "not leader", by sequence number. While there are any, no new ones are sent.
     to_retry: BTreeMap<u64, Routed>,
     forward: Option<Forward>,
@@ -72,7 +117,7 @@ pub(crate) struct Router {
 
 impl Router {
     pub(crate) fn new(member: Member) -> Router {
-        let in_flight = InFlight::new();
+        let in_flight = VecDeque::new();
         Router { member, n_requests: 0, in_flight, to_retry: BTreeMap::new(), forward: None }
     }
 
@@ -95,12 +140,9 @@ impl Router {
             let takes_more = !is_drained && self.takes_from(&queue);
             tokio::select! {
                 biased;
-                (routed, result) = self.in_flight.next(), if !self.in_flight.is_empty() => {
-                    self.complete(routed, result);
-                }
-                _ = checks.tick(), if !self.in_flight.is_empty() => {
-                    self.in_flight.time_out_late(&self.member.consensus);
-                }
+                (routed, result) = poll_fn(|context| poll_oldest(&mut self.in_flight, context)),
+                    if !self.in_flight.is_empty() => self.complete(routed, result),
+                _ = checks.tick(), if !self.in_flight.is_empty() => self.time_out_late(),
                 submission = queue.recv(), if takes_more => match submission {
                     Some(submission) => {
                         let routed = self.admit(submission);
@@ -148,7 +190,7 @@ impl Router {
             None => None,
         };
         if let (Some(leader), Some(result)) = (leader, result) {
-            self.in_flight.add(routed, leader, result);
+            self.in_flight.push_back(InFlight::new(routed, leader, result));
         } else {
             self.forward = None;
             self.to_retry.insert(routed.number, routed);
@@ -184,6 +226,21 @@ impl Router {
             }
         }
         routed.submission.respond(result);
+    }
+
+    /// Times out the results that may never come, such as those of a leader that hangs or has a stalled disk.
+    /// [`poll_oldest`] then returns them as unknown.
+    fn time_out_late(&mut self) {
+        let consensus = &self.member.consensus;
+        let now = consensus.leader();
+        let stalled = consensus.disk_stall().is_some();
+        for sent in &mut self.in_flight {
+            let is_replaced = now.is_some_and(|now| now != sent.leader);
+            sent.replaced = is_replaced.then(|| sent.replaced.unwrap_or_else(Instant::now));
+            sent.has_timed_out = sent.since.elapsed() >= RESULT_TIMEOUT
+                || sent.replaced.is_some_and(|since| since.elapsed() >= OLD_LEADER_WAIT)
+                || stalled && sent.leader == consensus.id();
+        }
     }
 
     /// Fails the requests that await a retry past their deadline. While this node's disk is stalled it may never learn
@@ -352,7 +409,7 @@ mod tests {
         let mut router = router(dir.path()).await;
         let ([append], mut responses) = appends(&mut router).await;
         tokio::time::pause();
-        router.in_flight.add(append, 1, Box::pin(std::future::pending()));
+        router.in_flight.push_back(InFlight::new(append, 1, Box::pin(std::future::pending())));
         let (queue, jobs) = queue(3);
         let begun = Instant::now();
         let running = tokio::spawn(router.run(jobs));
