@@ -5,14 +5,12 @@
 //! always: in a compacted log the peer may have purged other delete markers. The topic would then be blocked for good.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::sleep;
 
 use super::voters::is_available;
 use crate::cluster::member::local_member::Member;
-use crate::cluster::runtime::machine::spawn_blocking;
 use crate::wire::peers::{LeaderCause, NodeInfo};
 
 /// This check lists all logs, so it runs less often than the others.
@@ -31,9 +29,8 @@ pub(crate) async fn watch(member: Member) {
 async fn search(member: &Member) {
     loop {
         sleep(SEARCH_INTERVAL).await;
-        let replica = Arc::clone(member.consensus.replica());
-        let find = move || Some((replica.find_damage()?, replica.needs_only_restart()));
-        if let Ok(Some((damage, needs_only_restart))) = spawn_blocking(find).await {
+        let found = member.on_replica(|it| Some((it.find_damage()?, it.needs_only_restart())));
+        if let Ok(Some((damage, needs_only_restart))) = found.await {
             member.links.damage.note_fatal(&damage, needs_only_restart);
         }
     }

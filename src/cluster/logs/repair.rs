@@ -17,7 +17,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::snapshot_copy::frames_request;
 use crate::cluster::requests::peer_copy;
 use crate::cluster::runtime::machine::spawn_blocking;
-use crate::log::node::replica::{Claim, Confirmation, RepairError};
+use crate::log::node::replica::{Claim, Confirmation, RepairError, Replica};
 use crate::log::{Frames, LogError, LogId, Offset};
 use crate::service::check_again;
 use crate::service::health::{Finding, ScrubState};
@@ -62,9 +62,8 @@ fn is_stopping(backend: &ClusterBackend) -> bool {
 async fn confirm_before_repair(backend: &Arc<ClusterBackend>, id: LogId) {
     // Just after a start, no peer is reachable yet. And only opening a closed log shows which segments end too early.
     let _ = backend.wait_for_read_index().await;
-    let replica = Arc::clone(backend.member.consensus.replica());
-    let _ =
-        spawn_blocking(move || replica.log(id).map(|log| replica.with_log(&log, |_| Ok(())))).await;
+    let open = move |it: &Replica| it.log(id).map(|log| it.with_log(&log, |_| Ok(())));
+    let _ = backend.member.on_replica(open).await;
     confirm_all(backend).await;
 }
 
@@ -106,11 +105,10 @@ async fn restore_producers(backend: &ClusterBackend, finding: &Finding) {
         if backend.wait_for_read_index().await.is_err() {
             continue;
         }
-        let replica = Arc::clone(backend.member.consensus.replica());
-        let adopt = move || {
+        let adopt = move |replica: &Replica| {
             replica.log(id).map_or(Ok(()), |log| replica.adopt_producers(&log, &response.producers))
         };
-        if let Ok(Err(error)) = spawn_blocking(adopt).await {
+        if let Ok(Err(error)) = backend.member.on_replica(adopt).await {
             let log = finding.log.as_str();
             tracing::warn!(log, %error, "a retry of a repaired record may not be recognized");
         }

@@ -6,21 +6,21 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
 
 use super::cluster_backend::ClusterBackend;
 use super::cluster_log::ClusterLog;
 use crate::cluster::health::{rejection, status};
+use crate::cluster::member::config::NodeLimits;
 use crate::cluster::member::outcome::Outcome;
 use crate::cluster::member::request::LeaderRequest;
 use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
-use crate::cluster::requests::router::{self, LEADER_WAIT, Submission};
+use crate::cluster::requests::router::{self, Submission};
 use crate::cluster::requests::{bucket, change_router};
 use crate::log::access::{AccessChange, AccessOutcome};
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
-    Catalog, Change, CursorStatus, LogError, LogId, LogName, Offset, ProducerEpoch, RemovalKind,
-    TopicChange, TransactionChange,
+    Catalog, Change, CursorStatus, LogId, LogName, Offset, ProducerEpoch, RemovalKind, TopicChange,
+    TransactionChange,
 };
 use crate::service::{
     Backend, BrokerInfo, BrokerWatch, BucketAction, BucketStatus, ClusterChange, ClusterInfo,
@@ -56,12 +56,6 @@ impl ClusterBackend {
         self.queue.send(Submission { request, deadline, reply, wait })?;
         Ok(outcome.await.unwrap_or(Outcome::Unknown))
     }
-
-    /// Submits a coordinator's request to this node's sequencer. It is never forwarded to another leader.
-    async fn decide_here(&self, request: LeaderRequest) -> Outcome {
-        let decided = self.member.sequencer.submit(Arc::new(request));
-        timeout(LEADER_WAIT, decided).await.unwrap_or(Outcome::Unknown)
-    }
 }
 
 impl Backend for ClusterBackend {
@@ -74,12 +68,8 @@ impl Backend for ClusterBackend {
     }
 
     fn limits(&self) -> Limits {
-        let max_record_bytes = self.state.config.log.max_record_bytes;
-        Limits {
-            max_record_bytes,
-            max_logs: self.state.limits.max_logs,
-            hold_bytes: self.state.limits.hold_bytes,
-        }
+        let NodeLimits { max_logs, hold_bytes, .. } = self.state.limits;
+        Limits { max_record_bytes: self.state.config.log.max_record_bytes, max_logs, hold_bytes }
     }
 
     fn default_retain_deletes(&self) -> Option<Duration> {
@@ -175,7 +165,7 @@ impl Backend for ClusterBackend {
         Box::pin(async move {
             let request = LeaderRequest::Transaction { term, id, change };
             let outcome = match term {
-                Some(_) => self.decide_here(request).await,
+                Some(_) => self.member.decide_here(request).await,
                 None => self.route(Arc::new(request)).await?,
             };
             let Outcome::Producer(producer) = outcome else { return Err(outcome.into_error()) };
@@ -201,13 +191,8 @@ impl Backend for ClusterBackend {
             })
             .await?;
             let kind = RemovalKind::Deletion { needs_space: false };
-            let request = LeaderRequest::Remove { log: log.clone(), kind, before, segments };
-            match self.decide_here(request).await {
-                Outcome::Trimmed(start) => Ok(start),
-                Outcome::Rejected(rejection) => Err(rejection),
-                // A deletion is idempotent, so the client can safely retry.
-                _ => Err(LogError::NoLeader.into()),
-            }
+            let removal = LeaderRequest::Remove { log: log.clone(), kind, before, segments };
+            self.member.trim(removal).await
         })
     }
 
@@ -215,10 +200,8 @@ impl Backend for ClusterBackend {
         Box::pin(async move {
             let applied = self.table.applied(&log.0, log.1)?;
             let segments = ClusterBackend::blocking(move || Ok(applied.segments())).await?;
-            match self
-                .decide_here(LeaderRequest::Evict { term, log: log.clone(), before, segments })
-                .await
-            {
+            let eviction = LeaderRequest::Evict { term, log: log.clone(), before, segments };
+            match self.member.decide_here(eviction).await {
                 Outcome::Trimmed(_) => Ok(()),
                 other => Err(other.into_error()),
             }

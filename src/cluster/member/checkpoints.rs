@@ -18,30 +18,18 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const QUIET_TIME: Duration = Duration::from_secs(10);
 const QUIET_BYTES: u64 = 256 << 10;
 
-/// The last time that the WAL was seen to have grown by [`QUIET_BYTES`].
-#[derive(Clone, Copy)]
-struct LastGrowth {
-    at: Instant,
-    written_bytes: u64,
-}
-
-impl LastGrowth {
-    fn updated(self, written_bytes: u64) -> LastGrowth {
-        let has_grown = written_bytes.abs_diff(self.written_bytes) >= QUIET_BYTES;
-        if has_grown { LastGrowth { at: Instant::now(), written_bytes } } else { self }
-    }
-}
-
 /// Runs forever, also while a new node catches up.
 pub(crate) async fn run(state: Arc<NodeState>) {
     let mut has_warned = false;
-    let mut growth = LastGrowth { at: Instant::now(), written_bytes: 0 };
+    // When the WAL was last seen to have grown by `QUIET_BYTES`, and its written bytes then.
+    let mut grown_at = Instant::now();
+    let mut grown_to = 0;
     loop {
         sleep(INTERVAL).await;
         let Some(member) = state.member() else { continue };
 
         let looking = member.clone();
-        let is_quiet = growth.at.elapsed() >= QUIET_TIME;
+        let is_quiet = grown_at.elapsed() >= QUIET_TIME;
         let looked = spawn_blocking(move || {
             let replica = looking.consensus.replica();
             let removed = replica.ballast().retry(|| replica.wal().remove_purged());
@@ -53,7 +41,10 @@ pub(crate) async fn run(state: Arc<NodeState>) {
             (is_due, purge_limit(&looking), released, saved, replica.wal().written_bytes())
         });
         let Ok((is_due, limit, released, saved, written_bytes)) = looked.await else { continue };
-        growth = growth.updated(written_bytes);
+        if written_bytes.abs_diff(grown_to) >= QUIET_BYTES {
+            grown_at = Instant::now();
+            grown_to = written_bytes;
+        }
 
         let [last, last_released] = [&limit, &released].map(|it| it.clone().unwrap_or_default());
         let durable = member.consensus.replica().durable().last.map(|last| last.index);
@@ -63,8 +54,7 @@ pub(crate) async fn run(state: Arc<NodeState>) {
             member.consensus.compact(is_due, last.max(last_released)).await;
         }
 
-        let replica = Arc::clone(member.consensus.replica());
-        let outcomes = spawn_blocking(move || replica.save_outcomes()).await.unwrap_or(Ok(()));
+        let outcomes = member.on_replica(|replica| replica.save_outcomes()).await.unwrap_or(Ok(()));
         match limit.and(released).and(saved).and(outcomes) {
             Ok(()) | Err(LogError::Closed) => has_warned = false,
             Err(_) if has_warned => {}

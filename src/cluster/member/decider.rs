@@ -31,6 +31,8 @@ use crate::service::{Append, Decision, LogRef, NewRecord, Records, ServiceError,
 /// The decisions of one leader, until one of its rounds fails.
 pub(super) struct Decider {
     pub(super) term: u64,
+    /// The id of its first round, which tells it from other deciders.
+    pub(super) first_round: u64,
     consensus: Consensus,
     replica: Arc<Replica>,
     limits: NodeLimits,
@@ -97,19 +99,20 @@ impl Decider {
     /// Starts at the applied state. Its rounds get the ids from `first_round` on.
     pub(super) fn new(
         consensus: &Consensus,
-        (term, first_round): (u64, u64),
+        term: u64,
+        first_round: u64,
         limits: NodeLimits,
         max_record_bytes: u64,
     ) -> Decider {
         let replica = consensus.replica();
-        let consensus = consensus.clone();
         // This is read first: if it is still the last round later, the catalog hasn't changed.
         let round = Round { id: first_round, after: replica.last_round(), commands: Vec::new() };
         let mut catalog = Catalog::clone(&replica.catalog());
         catalog.forget_all_aborts();
         Decider {
             term,
-            consensus,
+            first_round,
+            consensus: consensus.clone(),
             replica: Arc::clone(replica),
             limits,
             max_record_bytes,
@@ -121,11 +124,6 @@ impl Decider {
             compressed_batch_bytes: 0,
             awaited: Vec::new(),
         }
-    }
-
-    /// The id of the round that is being decided.
-    pub(super) const fn round_id(&self) -> u64 {
-        self.round.id
     }
 
     /// The bytes of the compressed stored batches in the round that is being decided.
@@ -315,11 +313,6 @@ impl Decider {
         self.tails.insert(id, tail);
         read
     }
-
-    fn check_range(&mut self, id: LogId, offset: Offset) -> Result<(), LogError> {
-        let Extent { first_local: lowest, append_offset: next, .. } = self.tail(id).extent;
-        if offset > next { Err(LogError::OutOfRange { offset, lowest, next }) } else { Ok(()) }
-    }
 }
 
 /// Decides the changes of logs, topics, cursors and groups.
@@ -386,8 +379,12 @@ impl Decider {
     fn check_cursors(&mut self, change: &Change) -> Result<(), LogError> {
         let Change::SetCursors(updates) = change else { return Ok(()) };
         for (name, id, update) in updates {
+            let offset = update.offset;
             self.catalog.find(name, Some(*id))?;
-            self.check_range(*id, update.offset)?;
+            let Extent { first_local: lowest, append_offset: next, .. } = self.tail(*id).extent;
+            if offset > next {
+                return Err(LogError::OutOfRange { offset, lowest, next });
+            }
         }
         Ok(())
     }

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tonic::Status;
 
@@ -20,6 +21,7 @@ use crate::cluster::raft::{
 };
 use crate::cluster::runtime::machine::{now_us, spawn_blocking};
 use crate::locks::Mutex;
+use crate::log::node::replica::Replica;
 use crate::log::node::wal::Lag;
 use crate::log::{Offset, RemovalKind};
 use crate::service::{ClusterChange, LogRef, ServiceError};
@@ -91,6 +93,21 @@ impl Member {
         self.links.to(id, &peer, channel_kind)
     }
 
+    /// Calls `work` with the replica, on a thread that may block.
+    pub(crate) fn on_replica<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Replica) -> T + Send + 'static,
+    ) -> JoinHandle<T> {
+        let replica = Arc::clone(self.consensus.replica());
+        spawn_blocking(move || work(&replica))
+    }
+
+    /// Submits a request to this node's sequencer. It is never forwarded to another leader.
+    pub(crate) async fn decide_here(&self, request: LeaderRequest) -> Outcome {
+        let decided = self.sequencer.submit(Arc::new(request));
+        timeout(COMMIT_TIMEOUT, decided).await.unwrap_or(Outcome::Unknown)
+    }
+
     /// Removes a log's records on all nodes, up to the start of this leader's segment that holds `before`. Returns the
     /// new lowest offset.
     pub(crate) async fn truncate_before(
@@ -100,18 +117,18 @@ impl Member {
         before: Offset,
     ) -> Result<Offset, ServiceError> {
         let applied = self.consensus.replica().log(log.1);
-        let consensus = self.consensus.clone();
-        let segments = spawn_blocking(move || {
-            applied.map(|log| consensus.replica().segments_for_removal(&log))
-        })
-        .await;
-        let segments = segments.ok().flatten().transpose()?.unwrap_or_default();
-        let trimmed =
-            self.sequencer.submit(Arc::new(LeaderRequest::Remove { log, kind, before, segments }));
-        match timeout(COMMIT_TIMEOUT, trimmed).await {
-            Ok(Outcome::Trimmed(lowest)) => Ok(lowest),
-            Ok(Outcome::Rejected(rejection)) => Err(rejection),
-            // A truncation is idempotent, so the caller can safely retry.
+        let segments =
+            self.on_replica(|replica| applied.map(|log| replica.segments_for_removal(&log)));
+        let segments = segments.await.ok().flatten().transpose()?.unwrap_or_default();
+        self.trim(LeaderRequest::Remove { log, kind, before, segments }).await
+    }
+
+    /// Decides a removal of records here, and returns the new lowest offset.
+    pub(crate) async fn trim(&self, removal: LeaderRequest) -> Result<Offset, ServiceError> {
+        match self.decide_here(removal).await {
+            Outcome::Trimmed(lowest) => Ok(lowest),
+            Outcome::Rejected(rejection) => Err(rejection),
+            // A removal is idempotent, so the caller can safely retry.
             _ => Err(no_leader()),
         }
     }
@@ -122,8 +139,7 @@ impl Member {
         term: u64,
         change: crate::log::Change,
     ) -> Result<(), ServiceError> {
-        let decided = self.sequencer.submit(Arc::new(LeaderRequest::AsLeader { term, change }));
-        match timeout(COMMIT_TIMEOUT, decided).await.unwrap_or(Outcome::Unknown) {
+        match self.decide_here(LeaderRequest::AsLeader { term, change }).await {
             Outcome::Changed(_) => Ok(()),
             other => Err(other.into_error()),
         }
@@ -296,7 +312,13 @@ pub(crate) mod tests {
     pub(crate) async fn leaderless(dir: &Path) -> Member {
         let (consensus, links) = alone::start(dir).await;
         let disk = Arc::default();
-        let sequencer = Sequencer::start(&consensus, Default::default(), 1000, Arc::clone(&disk));
+        let sequencer = Sequencer::start(
+            &consensus,
+            Default::default(),
+            1000,
+            Arc::clone(&disk),
+            Arc::default(),
+        );
         Member {
             consensus,
             links,

@@ -187,9 +187,9 @@ impl NodeState {
         spawn_blocking(move || measured.measure()).await.map_err(|_| LogError::Panicked)?;
 
         let max_record_bytes = self.config.log.max_record_bytes;
+        let waits = Arc::clone(&self.health_state.waits);
         let sequencer =
-            Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk))
-                .with_waits(Arc::clone(&self.health_state.waits));
+            Sequencer::start(&consensus, self.limits, max_record_bytes, Arc::clone(&disk), waits);
         let receiving = Arc::default();
         let lags = Arc::default();
         let member = Member { consensus, links, sequencer, receiving, disk, lags };

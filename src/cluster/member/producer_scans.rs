@@ -7,8 +7,8 @@ use tokio::time::sleep;
 
 use super::local_member::Member;
 use super::node_state::NodeState;
-use crate::cluster::runtime::machine::spawn_blocking;
 use crate::log::LogError;
+use crate::log::node::replica::Replica;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
@@ -29,12 +29,9 @@ pub(crate) async fn run(state: Arc<NodeState>) {
 
 /// Scans log by log, so that a shutdown waits for only one. Returns the last failure.
 async fn scan_all(member: &Member) -> Option<LogError> {
-    let replica = member.consensus.replica();
-    let listing = Arc::clone(replica);
     let mut failure = None;
-    for log in spawn_blocking(move || listing.logs_to_scan()).await.ok()? {
-        let replica = Arc::clone(replica);
-        match spawn_blocking(move || replica.scan_producers(&log)).await.ok()? {
+    for log in member.on_replica(Replica::logs_to_scan).await.ok()? {
+        match member.on_replica(move |replica| replica.scan_producers(&log)).await.ok()? {
             Ok(()) | Err(LogError::Closed | LogError::Catalog(_)) => {}
             Err(error) => failure = Some(error),
         }

@@ -64,46 +64,41 @@ impl LeaderRequest {
     }
 
     pub(crate) fn to_message(&self) -> peers::Proposal {
+        let mut message = peers::Proposal::default();
         match self {
-            LeaderRequest::Append { log, append } => peers::Proposal {
-                record_limit: append.record_limit,
-                records: append.clone().into_batch().records.into_iter().map(Into::into).collect(),
-                expected_offset: self.expected_offset().map(|offset| offset.0),
-                log: from_log(&log.0, log.1),
-                producer: append.producer.map(|(claim, _)| peers::Producer {
+            LeaderRequest::Append { log, append } => {
+                let records = append.clone().into_batch().records;
+                message.records = records.into_iter().map(Into::into).collect();
+                message.record_limit = append.record_limit;
+                message.expected_offset = self.expected_offset().map(|offset| offset.0);
+                message.log = from_log(&log.0, log.1);
+                message.producer = append.producer.map(|(claim, _)| peers::Producer {
                     id: claim.stamp.id.to_vec().into(),
                     epoch: claim.stamp.epoch.into(),
                     sequence: claim.stamp.sequence,
                     not_before: claim.not_before.map(|offset| offset.0),
                     may_start_anywhere: claim.may_start_anywhere,
                     transaction: claim.transaction,
-                }),
-                ..peers::Proposal::default()
-            },
-            LeaderRequest::Change(change) => {
-                peers::Proposal { change: from_change(change), ..peers::Proposal::default() }
+                });
             }
-            LeaderRequest::Topic(change) => {
-                peers::Proposal { topic: Some(from_topic(change)), ..peers::Proposal::default() }
-            }
-            LeaderRequest::Restore(step) => from_restore(step),
-            LeaderRequest::Access(change) => peers::Proposal {
-                access: Some(change.encode().into()),
-                ..peers::Proposal::default()
-            },
+            LeaderRequest::Change(change) => message.change = from_change(change),
+            LeaderRequest::Topic(change) => message.topic = Some(from_topic(change)),
+            LeaderRequest::Restore(step) => put_restore(step, &mut message),
+            LeaderRequest::Access(change) => message.access = Some(change.encode().into()),
             LeaderRequest::Transaction {
                 term: None,
                 id,
                 change: TransactionChange::Abort { started_us: None, new_producer_id },
             } => {
                 let abort = peers::Abort { id: id.clone(), new_producer_id: *new_producer_id };
-                peers::Proposal { abort: Some(abort), ..peers::Proposal::default() }
+                message.abort = Some(abort);
             }
             LeaderRequest::AsLeader { .. }
             | LeaderRequest::Transaction { .. }
             | LeaderRequest::Remove { .. }
-            | LeaderRequest::Evict { .. } => peers::Proposal::default(),
+            | LeaderRequest::Evict { .. } => {}
         }
+        message
     }
 
     /// `None` if the message is malformed.
@@ -151,8 +146,7 @@ impl LeaderRequest {
     }
 }
 
-fn from_restore(step: &RestoreStep) -> peers::Proposal {
-    let mut message = peers::Proposal::default();
+fn put_restore(step: &RestoreStep, message: &mut peers::Proposal) {
     match step {
         RestoreStep::Begin(logs) => message.begin_restore = Some(v1::RestoreRequest::of(logs)),
         RestoreStep::Append(name, id, chunk) => {
@@ -167,7 +161,6 @@ fn from_restore(step: &RestoreStep) -> peers::Proposal {
             message.cancel_restore = Some(v1::CancelRestoreRequest::of(topics));
         }
     }
-    message
 }
 
 fn to_producer(message: &peers::Producer) -> Option<Producer> {
@@ -237,7 +230,7 @@ fn from_change(change: &Change) -> Option<peers::CatalogChange> {
 
 /// `None` for a coordinator's changes, which are never forwarded.
 fn from_group_change(group: &str, change: &GroupChange) -> Option<peers::CatalogChange> {
-    let at = |name, id, offset| from_update(name, id, &CursorUpdate::new("", offset));
+    let at = |name: &LogName, id, offset| from_update(name, id, &CursorUpdate::new("", offset));
     let message = |kind: Kind, cursors, force| peers::CatalogChange {
         kind: kind.into(),
         cursors,
@@ -246,8 +239,7 @@ fn from_group_change(group: &str, change: &GroupChange) -> Option<peers::Catalog
         ..peers::CatalogChange::default()
     };
     let deletion = |logs: &[LogRef], force| {
-        let cursor =
-            |(name, id): &LogRef| from_update(name, *id, &CursorUpdate::new("", Offset(0)));
+        let cursor = |(name, id): &LogRef| at(name, *id, Offset(0));
         message(Kind::DeleteGroup, logs.iter().map(cursor).collect(), force)
     };
     match change {

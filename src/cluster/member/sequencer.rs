@@ -6,7 +6,7 @@
 //! is never committed.
 
 use std::collections::BTreeMap;
-use std::future::{Future, ready};
+use std::future::ready;
 use std::mem;
 use std::pin::pin;
 use std::sync::Arc;
@@ -104,24 +104,20 @@ impl Drop for PendingBytes {
 }
 
 impl Sequencer {
+    /// Each request counts among the `waits` until it has its outcome.
     pub(crate) fn start(
         consensus: &Consensus,
         limits: NodeLimits,
         max_record_bytes: u64,
         disk: Arc<Disk>,
+        waits: Arc<Waits>,
     ) -> Sequencer {
         let (waiting, proposals) = mpsc::unbounded_channel();
         let rounds = Rounds::new(consensus.clone(), limits, max_record_bytes);
         let is_busy = Arc::clone(&rounds.is_busy);
         let pauses = Arc::clone(&rounds.pauses);
         consensus.spawn(rounds.run(proposals, Arc::clone(&disk)));
-        let pending_bytes = Arc::default();
-        Sequencer { disk, waiting, pending_bytes, is_busy, pauses, waits: Arc::default() }
-    }
-
-    /// Counts each request among these waits until it has its outcome.
-    pub(crate) fn with_waits(self, waits: Arc<Waits>) -> Sequencer {
-        Sequencer { waits, ..self }
+        Sequencer { disk, waiting, pending_bytes: Arc::default(), is_busy, pauses, waits }
     }
 
     /// Whether so many rounds are in flight that requests accumulate.
@@ -246,8 +242,8 @@ struct Rounds {
     consensus: Consensus,
     limits: NodeLimits,
     max_record_bytes: u64,
-    /// The current term's decider, with the id of its first round.
-    decider: Option<(Decider, u64)>,
+    /// The current term's decider.
+    decider: Option<Decider>,
     compressor: Compressor,
     /// The requests of the next round.
     gathered: Vec<Proposal>,
@@ -313,7 +309,7 @@ impl Rounds {
                 () = ready(()), if is_due => self.propose().await,
                 _ = checks.tick(), if waits || !self.in_flight.is_empty() => self.abandon_if_deposed(),
                 _ = unloads.tick(), if self.decider.is_some() => {
-                    if let Some((decider, _)) = &mut self.decider {
+                    if let Some(decider) = &mut self.decider {
                         decider.unload_idle(std::time::Instant::now());
                     }
                 }
@@ -359,10 +355,8 @@ impl Rounds {
             }
             LeaderRequest::Topic(ref change) => {
                 let catalog = self.consensus.replica().whole_catalog();
-                Growth {
-                    n_logs: catalog.n_new_logs(change, self.limits.max_logs),
-                    ..Growth::default()
-                }
+                let n_logs = catalog.n_new_logs(change, self.limits.max_logs);
+                Growth { n_logs, ..Growth::default() }
             }
             _ => Growth::default(),
         };
@@ -384,16 +378,16 @@ impl Rounds {
     /// Makes sure that the decider belongs to the current term, or that there is none.
     fn renew_decider(&mut self) {
         let term = self.consensus.settled_term();
-        self.decider.take_if(|(decider, _)| Some(decider.term) != term);
+        self.decider.take_if(|decider| Some(decider.term) != term);
         if self.decider.is_none()
             && let Some(term) = term
             && let Ok(random) = getrandom::u64()
         {
             // The ids that follow never wrap around to 0, which stands for no round.
-            let ids = (term, random / 2 + 1);
-            let decider = Decider::new(&self.consensus, ids, self.limits, self.max_record_bytes);
-            let first_round = decider.round_id();
-            self.decider = Some((decider, first_round));
+            let first_round = random / 2 + 1;
+            let Rounds { consensus, limits, max_record_bytes, .. } = &*self;
+            self.decider =
+                Some(Decider::new(consensus, term, first_round, *limits, *max_record_bytes));
         }
     }
 
@@ -403,8 +397,7 @@ impl Rounds {
         // A caller that timed out may have retried its request.
         proposals.retain(|proposal| !proposal.outcome.is_closed());
         self.renew_decider();
-        let Some((decider, first_round)) = self.decider.as_mut().filter(|_| !proposals.is_empty())
-        else {
+        let Some(decider) = self.decider.as_mut().filter(|_| !proposals.is_empty()) else {
             return deliver(proposals, Err(ProposeError::NotLeader));
         };
 
@@ -421,7 +414,7 @@ impl Rounds {
 
         let stored_bytes = decider.compressed_batch_bytes();
         let mut round = Bytes::from(decider.finish_round());
-        let first_round = *first_round;
+        let first_round = decider.first_round;
         // Stored batches don't shrink, and a failed attempt would pause compression for the other topics, too.
         if stored_bytes <= round.len() / 4 {
             round = self.compress(round).await;
@@ -453,8 +446,8 @@ impl Rounds {
 }
 
 /// Drops the decider if its first round is `failed`, which a round in flight returns when it wasn't executed.
-fn drop_if_failed(decider: &mut Option<(Decider, u64)>, failed: Option<u64>) {
-    decider.take_if(|(_, first_round)| Some(*first_round) == failed);
+fn drop_if_failed(decider: &mut Option<Decider>, failed: Option<u64>) {
+    decider.take_if(|decider| Some(decider.first_round) == failed);
 }
 
 fn deliver(proposals: Vec<Proposal>, outcomes: Result<Vec<Outcome>, ProposeError>) {
@@ -601,7 +594,13 @@ mod tests {
     async fn a_duplicate_waits_until_the_first_attempt_is_committed() {
         let dir = tempfile::tempdir().expect("a directory");
         let (consensus, resume) = stalled(&dir.path().join("log")).await;
-        let sequencer = Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
+        let sequencer = Sequencer::start(
+            &consensus,
+            NodeLimits::default(),
+            1000,
+            Arc::default(),
+            Arc::default(),
+        );
         let batch = Batch::of(NewRecord::new("paid"));
         let producer = Producer::key("", b"7").ok();
         let request = Arc::new(LeaderRequest::Append {

@@ -38,7 +38,8 @@ use crate::log::node::wal::MemberLog;
 use crate::log::{LogError, LogId};
 use crate::wire::peers;
 
-/// How long to wait for the commit of a membership change or a truncation. There may never be a quorum.
+/// How long to wait for the commit of a membership change, or of a request that is never forwarded. There may never be
+/// a quorum.
 pub(crate) const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why a proposal has no outcome.

@@ -81,7 +81,7 @@ async fn decider_on(
     consensus: &Consensus,
     requests: impl IntoIterator<Item = LeaderRequest>,
 ) -> Decider {
-    let mut decider = Decider::new(consensus, (TERM, 1), NodeLimits::default(), 1000);
+    let mut decider = Decider::new(consensus, TERM, 1, NodeLimits::default(), 1000);
     let (name, id) = log();
     let create = Change::Create { name, id, settings: LogSettings::default(), max_logs: 0 };
     for request in [LeaderRequest::Change(create), init()].into_iter().chain(requests) {

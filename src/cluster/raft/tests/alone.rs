@@ -111,7 +111,9 @@ async fn a_disk_that_hangs_while_producers_are_read_counts_as_stalled() {
     let device = Device::default();
     let consensus = bootstrap_on(Arc::new(device.clone()), &dir.path().join("log")).await;
     until("its term has begun", || consensus.settled_term()).await;
-    let start = || Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default());
+    let start = || {
+        Sequencer::start(&consensus, NodeLimits::default(), 1000, Arc::default(), Arc::default())
+    };
     let name = LogName::new("orders").expect("a name");
     let id = LogId(1);
     let first = start();
