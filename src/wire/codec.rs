@@ -98,13 +98,13 @@ impl MessageLimits for v1::ProduceRequest {
 
 impl MessageLimits for v1::RestoreRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        check_partitions(RecordCount::decode(message).map_err(malformed)?.records.len())
+        check_partitions(count_records(message)?)
     }
 }
 
 impl MessageLimits for v1::CancelRestoreRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        check_partitions(RecordCount::decode(message).map_err(malformed)?.records.len())
+        check_partitions(count_records(message)?)
     }
 }
 
@@ -126,12 +126,8 @@ struct ReplacementCounts {
 
 /// Limits the logs of one restore.
 fn check_partitions(n_logs: usize) -> Result<(), Status> {
-    if n_logs > MAX_PARTITIONS as usize {
-        let text = format!("{n_logs} partitions are more than {MAX_PARTITIONS}");
-        let hint = "restore fewer topics at a time";
-        return Err(with_code(&StableCode::BadRestore, &text, hint));
-    }
-    Ok(())
+    let hint = "restore fewer topics at a time";
+    check_count(n_logs, MAX_PARTITIONS as usize, "partitions", &StableCode::BadRestore, hint)
 }
 
 impl MessageLimits for v1::ProduceBatchRequest {
@@ -139,11 +135,7 @@ impl MessageLimits for v1::ProduceBatchRequest {
         const CODE: &StableCode = &StableCode::BatchTooLarge;
         const HINT: &str = "append them in parts";
         if message.len() / MIN_FIELD_BYTES > MAX_RECORDS {
-            let n_records = RecordCount::decode(message).map_err(malformed)?.records.len();
-            if n_records > MAX_RECORDS {
-                let text = format!("{n_records} records are more than {MAX_RECORDS}");
-                return Err(with_code(CODE, &text, HINT));
-            }
+            check_count(count_records(message)?, MAX_RECORDS, "records", CODE, HINT)?;
         }
         check_headers(message, CODE, HINT)
     }
@@ -151,12 +143,8 @@ impl MessageLimits for v1::ProduceBatchRequest {
 
 impl MessageLimits for v1::SetCursorsRequest {
     fn check(message: &[u8]) -> Result<(), Status> {
-        let n_cursors = RecordCount::decode(message).map_err(malformed)?.records.len();
-        if n_cursors > MAX_CURSORS {
-            let text = format!("{n_cursors} cursors are more than {MAX_CURSORS}");
-            return Err(with_code(&StableCode::BadCursor, &text, "set them in parts"));
-        }
-        Ok(())
+        let n_cursors = count_records(message)?;
+        check_count(n_cursors, MAX_CURSORS, "cursors", &StableCode::BadCursor, "set them in parts")
     }
 }
 
@@ -184,11 +172,24 @@ fn check_headers(message: &[u8], code: &StableCode, hint: &str) -> Result<(), St
     }
     let headers = MergedRecords::decode(message).map_err(malformed)?;
     let n_headers = headers.record.map_or(0, |record| record.headers.len());
-    if n_headers <= MAX_HEADERS {
-        return Ok(());
+    check_count(n_headers, MAX_HEADERS, "headers", code, hint)
+}
+
+fn count_records(message: &[u8]) -> Result<usize, Status> {
+    Ok(RecordCount::decode(message).map_err(malformed)?.records.len())
+}
+
+fn check_count(
+    n: usize,
+    max: usize,
+    items: &str,
+    code: &StableCode,
+    hint: &str,
+) -> Result<(), Status> {
+    if n > max {
+        return Err(with_code(code, &format!("{n} {items} are more than {max}"), hint));
     }
-    let text = format!("{n_headers} headers are more than {MAX_HEADERS}");
-    Err(with_code(code, &text, hint))
+    Ok(())
 }
 
 /// Converts the error of a malformed message. Decoding the message itself would fail, too, since its type has the same

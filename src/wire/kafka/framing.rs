@@ -3,6 +3,7 @@
 //! The server's decoders accept more than those of clients do, such as several frames in a row, or a frame without its
 //! end. This file accepts only what the common producers write.
 
+use super::batch_header::take;
 use crate::log::BatchCodec;
 
 /// The start of snappy in the xerial format: magic bytes, the version, and the oldest version that can read it.
@@ -95,8 +96,4 @@ fn is_one_zstd_frame(bytes: &[u8], plain_bytes: usize) -> Option<bool> {
             && declared_bytes == plain_bytes as u64
             && rest.len() == checksum_bytes,
     )
-}
-
-fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
-    rest.split_off(..N)?.try_into().ok()
 }
