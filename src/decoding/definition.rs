@@ -7,7 +7,7 @@ use super::error::{Result, invalid};
 use super::limits::check_json_memory;
 
 /// A registry has these fields both in its topic and in its responses.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Definition {
     pub(crate) schema: String,

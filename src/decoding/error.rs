@@ -61,12 +61,17 @@ impl DecodeError {
 
     /// The message, shortened for a note or a response.
     pub(crate) fn brief(&self) -> String {
-        let message = self.to_string();
-        if message.len() <= MAX_BRIEF_BYTES {
-            return message;
-        }
-        format!("{}...", &message[..message.floor_char_boundary(MAX_BRIEF_BYTES)])
+        shortened(self.to_string())
     }
+}
+
+/// Cuts a long text, and marks the cut with three dots.
+pub(crate) fn shortened(mut text: String) -> String {
+    if text.len() > MAX_BRIEF_BYTES {
+        text.truncate(text.floor_char_boundary(MAX_BRIEF_BYTES));
+        text.push_str("...");
+    }
+    text
 }
 
 #[cold]

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde::de::IgnoredAny;
 
 use super::error::{DecodeError, Result, mismatch};
+use super::tokens::string_bytes;
 
 /// The deepest nesting of a record. It bounds the stack, and many parsers of JSON accept no more than 128 levels.
 const MAX_DEPTH: usize = 100;
@@ -103,7 +104,8 @@ pub(super) fn compact(bytes: &[u8]) -> Result<Vec<u8>> {
     let mut depth = 0;
     while let Some(first) = rest.bytes().next() {
         // Outside of strings, valid JSON has only ASCII.
-        let (token, after) = rest.split_at(if first == b'"' { string_bytes(rest) } else { 1 });
+        let n_bytes = if first == b'"' { string_bytes(rest.as_bytes()) } else { 1 };
+        let (token, after) = rest.split_at(n_bytes);
         rest = after;
         match first {
             b'{' | b'[' => depth += 1,
@@ -118,14 +120,4 @@ pub(super) fn compact(bytes: &[u8]) -> Result<Vec<u8>> {
         }
     }
     json.finish()
-}
-
-/// The length of the string at the start of valid JSON, with its quotes.
-fn string_bytes(text: &str) -> usize {
-    let bytes = text.as_bytes();
-    let mut at = 1;
-    while bytes[at] != b'"' {
-        at += if bytes[at] == b'\\' { 2 } else { 1 };
-    }
-    at + 1
 }

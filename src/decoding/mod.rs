@@ -36,7 +36,7 @@ mod tokens;
 pub(crate) use cache::check_avro_compiles;
 pub(crate) use contents::{Contents, MAX_CONTENTS_BYTES, RegistryKey};
 pub(crate) use definition::{Definition, parse_untrusted, split_context};
-pub(crate) use error::DecodeError;
+pub(crate) use error::{DecodeError, shortened};
 pub(crate) use files::{FileSchema, SchemaText};
 pub(crate) use framing::Framed;
 pub(crate) use guid::plain_guid;

@@ -9,7 +9,7 @@ use super::definition::Definition;
 use super::guid::GuidSource;
 use super::schema_id::SchemaId;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Registered {
     pub(super) id: Option<SchemaId>,
     pub(super) guid_source: Option<GuidSource>,
@@ -43,18 +43,7 @@ pub(crate) struct Fingerprint {
 
 impl Registered {
     pub(super) fn new(subject: String, definition: Definition) -> Registered {
-        Registered {
-            id: None,
-            guid_source: None,
-            guid: OnceLock::new(),
-            subject,
-            version: None,
-            definition,
-            offset: None,
-            is_deleted: false,
-            other_fields: None,
-            fingerprint: OnceLock::new(),
-        }
+        Registered { subject, definition, ..Registered::default() }
     }
 
     /// The id of a schema from a topic.

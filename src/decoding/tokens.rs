@@ -69,7 +69,7 @@ fn bytes_through(text: &[u8], end: &[u8]) -> usize {
 }
 
 /// The length of the string at the start of a text, with its quotes.
-fn string_bytes(text: &[u8]) -> usize {
+pub(super) fn string_bytes(text: &[u8]) -> usize {
     let mut at = 1;
     while at < text.len() && text[at] != text[0] {
         at += if text[at] == b'\\' { 2 } else { 1 };

@@ -2,10 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use crate::decoding::DecodeError;
-
-/// Messages quote schemas, which can be long.
-const MAX_PART_BYTES: usize = 400;
+use crate::decoding::{DecodeError, shortened};
 
 /// The most steps for all checks of one request.
 const MAX_STEPS: usize = 5_000_000;
@@ -106,12 +103,4 @@ impl Steps {
     pub(super) const fn are_used_up(&self) -> bool {
         self.0 > MAX_STEPS
     }
-}
-
-fn shortened(mut text: String) -> String {
-    if text.len() > MAX_PART_BYTES {
-        text.truncate(text.floor_char_boundary(MAX_PART_BYTES));
-        text.push_str("...");
-    }
-    text
 }
