@@ -1,10 +1,11 @@
-//! Lists and changes a cluster's ACL rules and users. Each function here makes one attempt.
+//! Lists and changes a cluster's ACL rules and users.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
 use super::brokers::Brokers;
+use super::calls::KafkaClient;
 use super::config::Address;
 use super::error::{KafkaError, KafkaErrorKind, check_code, unavailable};
 use crate::log::access::{AclRule, ScramMechanism};
@@ -24,35 +25,65 @@ const TO_CHANGE: &str = "Alter on the cluster";
 /// A broker's settings by name. Kafka hides the values of those that only its plugins know.
 pub(crate) type BrokerSettings = BTreeMap<String, Option<String>>;
 
-pub(super) async fn rules(brokers: &Brokers) -> Result<Vec<AclBinding>, KafkaError> {
-    let (_, described) = brokers.ask_any(&DescribeAcls).await?;
-    check(described.error, &described.message, "Describe on the cluster")?;
-    Ok(described.rules)
-}
+impl KafkaClient {
+    /// All ACL rules, as the broker lists them.
+    pub(crate) fn rules(&self) -> Result<Vec<AclBinding>, KafkaError> {
+        self.retry(|| async move {
+            let (_, described) = self.brokers.ask_any(&DescribeAcls).await?;
+            check(described.error, &described.message, "Describe on the cluster")?;
+            Ok(described.rules)
+        })
+    }
 
-pub(super) async fn users(brokers: &Brokers) -> Result<Vec<String>, KafkaError> {
-    let (_, (code, names)) = brokers.ask_any(&DescribeUsers).await?;
-    check(code, "", "Describe on the cluster").map(|()| names)
-}
+    /// The names of all users with SCRAM credentials.
+    pub(crate) fn users(&self) -> Result<Vec<String>, KafkaError> {
+        self.retry(|| async move {
+            let (_, (code, names)) = self.brokers.ask_any(&DescribeUsers).await?;
+            check(code, "", "Describe on the cluster").map(|()| names)
+        })
+    }
 
-/// Adding a rule again changes nothing, so this is safe to repeat.
-pub(super) async fn add_rules(brokers: &Brokers, rules: &[AclRule]) -> Result<(), KafkaError> {
-    let (broker, results) = send_change(brokers, &CreateAcls { rules }).await?;
-    check_each(&broker, &results, rules.len())
-}
+    /// Adds ACL rules, in one request. Adding a rule again changes nothing, so this is safe to repeat.
+    pub(crate) fn add_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
+        self.retry(|| async move {
+            let (broker, results) = send_change(&self.brokers, &CreateAcls { rules }).await?;
+            check_each(&broker, &results, rules.len())
+        })
+    }
 
-/// Deleting a missing rule changes nothing, so this is safe to repeat.
-pub(super) async fn delete_rules(brokers: &Brokers, rules: &[AclRule]) -> Result<(), KafkaError> {
-    let (broker, results) = send_change(brokers, &DeleteAcls { rules }).await?;
-    check_each(&broker, &results, rules.len())
+    /// Deletes exactly these ACL rules, in one request. Deleting a missing one changes nothing, so a retry is safe.
+    pub(crate) fn delete_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
+        self.retry(|| async move {
+            let (broker, results) = send_change(&self.brokers, &DeleteAcls { rules }).await?;
+            check_each(&broker, &results, rules.len())
+        })
+    }
+
+    /// Sets a user's password for one mechanism, which creates a missing user.
+    pub(crate) fn set_password(
+        &self,
+        user: &str,
+        hash: ScramHash,
+        password: &Password,
+    ) -> Result<(), KafkaError> {
+        let change = password_change(user, hash, Some(password));
+        self.retry(|| alter_user(&self.brokers, &change)).map(drop)
+    }
+
+    /// Deletes a user's password for one mechanism. Returns whether the last attempt has found one.
+    pub(crate) fn delete_password(&self, user: &str, hash: ScramHash) -> Result<bool, KafkaError> {
+        let change = password_change(user, hash, None);
+        self.retry(|| alter_user(&self.brokers, &change))
+    }
+
+    /// The settings of the first broker that responds. `None` if the cluster is proglog.
+    pub(crate) fn broker_settings(&self) -> Result<Option<BrokerSettings>, KafkaError> {
+        self.retry(|| broker_settings(&self.brokers))
+    }
 }
 
 /// The change that gives a user this password, or with `None` deletes the user's password.
-pub(super) fn password_change(
-    user: &str,
-    hash: ScramHash,
-    password: Option<&Password>,
-) -> CredentialChange {
+fn password_change(user: &str, hash: ScramHash, password: Option<&Password>) -> CredentialChange {
     let mechanism = match hash {
         ScramHash::Sha256 => ScramMechanism::Sha256,
         ScramHash::Sha512 => ScramMechanism::Sha512,
@@ -68,11 +99,8 @@ pub(super) fn password_change(
     CredentialChange { user: user.to_owned(), mechanism: mechanism.number(), new }
 }
 
-/// Returns false if the change deletes a credential that doesn't exist.
-pub(super) async fn alter_user(
-    brokers: &Brokers,
-    change: &CredentialChange,
-) -> Result<bool, KafkaError> {
+/// Makes one attempt. Returns false if the change deletes a credential that doesn't exist.
+async fn alter_user(brokers: &Brokers, change: &CredentialChange) -> Result<bool, KafkaError> {
     let (broker, results) = send_change(brokers, &AlterUser { change }).await?;
     if change.new.is_none()
         && matches!(results[..], [(code, _)] if code == RESOURCE_NOT_FOUND.number)
@@ -101,10 +129,8 @@ async fn send_change<Q: Query<Response = Vec<(i16, String)>>>(
     }
 }
 
-/// The settings of the first broker that responds. `None` if the cluster is proglog.
-pub(super) async fn broker_settings(
-    brokers: &Brokers,
-) -> Result<Option<BrokerSettings>, KafkaError> {
+/// One attempt of [`KafkaClient::broker_settings`].
+async fn broker_settings(brokers: &Brokers) -> Result<Option<BrokerSettings>, KafkaError> {
     let layout = brokers.layout(Some(&[])).await?;
     if layout.is_of_proglog() {
         return Ok(None);

@@ -38,11 +38,7 @@ struct Session {
 
 impl Brokers {
     pub(super) fn new(config: KafkaConfig) -> Brokers {
-        Brokers {
-            config: Arc::new(config),
-            idle: Mutex::new(BTreeMap::new()),
-            known: Mutex::default(),
-        }
+        Brokers { config: Arc::new(config), idle: Mutex::default(), known: Mutex::default() }
     }
 
     /// The retries of a new call.

@@ -13,7 +13,6 @@ use tokio::sync::mpsc::{self, Receiver};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use super::access::{self, BrokerSettings};
 use super::brokers::Brokers;
 use super::config::{Address, KafkaConfig};
 use super::error::{KafkaError, KafkaErrorKind, check_code, check_topic_code, unavailable};
@@ -24,10 +23,6 @@ use super::types::{
     Cluster, Groups, KafkaSetting, KafkaTopic, PartitionBounds, PartitionId, PartitionRange,
     SettingSource,
 };
-use crate::log::access::AclRule;
-use crate::security::Password;
-use crate::security::syntax::credential::ScramHash;
-use crate::wire::kafka::acls::AclBinding;
 use crate::wire::kafka::error_code::BEING_RESTORED;
 use crate::wire::kafka::queries::partitions::{AskedPartition, Bound, ListOffsets, ListedOffset};
 use crate::wire::kafka::queries::topics::{DescribeConfigs, TopicConfigs};
@@ -37,7 +32,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A client of one Kafka cluster.
 pub(crate) struct KafkaClient {
-    brokers: Arc<Brokers>,
+    pub(super) brokers: Arc<Brokers>,
     is_stopped: Box<dyn Fn() -> bool + Send + Sync>,
     /// The runtime's one thread fetches and decodes records.
     runtime: Runtime,
@@ -83,54 +78,12 @@ impl KafkaClient {
     /// All groups that the user may see, with their members and committed offsets. The `known` groups are among
     /// them if they have offsets, even if no broker lists them.
     pub(crate) fn groups(&self, known: &BTreeSet<String>) -> Result<Groups, KafkaError> {
-        self.call(|| groups::groups(&self.brokers, known), |_| Vec::new())
-    }
-
-    /// All ACL rules, as the broker lists them.
-    pub(crate) fn rules(&self) -> Result<Vec<AclBinding>, KafkaError> {
-        self.call(|| access::rules(&self.brokers), |_| Vec::new())
-    }
-
-    /// The names of all users with SCRAM credentials.
-    pub(crate) fn users(&self) -> Result<Vec<String>, KafkaError> {
-        self.call(|| access::users(&self.brokers), |_| Vec::new())
-    }
-
-    /// Adds ACL rules, in one request.
-    pub(crate) fn add_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
-        self.call(|| access::add_rules(&self.brokers, rules), |_| Vec::new())
-    }
-
-    /// Deletes exactly these ACL rules, in one request.
-    pub(crate) fn delete_rules(&self, rules: &[AclRule]) -> Result<(), KafkaError> {
-        self.call(|| access::delete_rules(&self.brokers, rules), |_| Vec::new())
-    }
-
-    /// Sets a user's password for one mechanism, which creates a missing user.
-    pub(crate) fn set_password(
-        &self,
-        user: &str,
-        hash: ScramHash,
-        password: &Password,
-    ) -> Result<(), KafkaError> {
-        let change = access::password_change(user, hash, Some(password));
-        self.call(|| access::alter_user(&self.brokers, &change), |_| Vec::new()).map(drop)
-    }
-
-    /// Deletes a user's password for one mechanism. Returns whether the last attempt has found one.
-    pub(crate) fn delete_password(&self, user: &str, hash: ScramHash) -> Result<bool, KafkaError> {
-        let change = access::password_change(user, hash, None);
-        self.call(|| access::alter_user(&self.brokers, &change), |_| Vec::new())
+        self.retry(|| groups::groups(&self.brokers, known))
     }
 
     /// Whether the brokers are proglog's, and not Kafka's.
     pub(crate) fn is_proglog(&self) -> Result<bool, KafkaError> {
-        Ok(self.call(|| self.brokers.layout(Some(&[])), |_| Vec::new())?.is_of_proglog())
-    }
-
-    /// The settings of one of Kafka's brokers. `None` if the cluster is proglog.
-    pub(crate) fn broker_settings(&self) -> Result<Option<BrokerSettings>, KafkaError> {
-        self.call(|| access::broker_settings(&self.brokers), |_| Vec::new())
+        Ok(self.retry(|| self.brokers.layout(Some(&[])))?.is_of_proglog())
     }
 
     /// Connects and logs in now, and not only with the first call.
@@ -146,6 +99,14 @@ impl KafkaClient {
         let (sender, receiver) = mpsc::channel(1);
         let reading = Reading::new(Arc::clone(&self.brokers), ranges, Arc::clone(&skipped), sender);
         Chunks { client: self, receiver, skipped, task: Some(self.runtime.spawn(reading.run())) }
+    }
+
+    /// Like [`KafkaClient::call`], for a result that holds no errors.
+    pub(super) fn retry<T, F: Future<Output = Result<T, KafkaError>>>(
+        &self,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, KafkaError> {
+        self.call(attempt, |_| Vec::new())
     }
 
     fn call<T, F: Future<Output = Result<T, KafkaError>>>(

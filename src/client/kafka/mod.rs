@@ -10,8 +10,8 @@
 //! - `flag_login`: TLS and the login by proglog's own flags, instead of that file
 //! - `connection`, `token_command`: one connection to one broker
 //! - `brokers`, `layout`, `retries`: the connections to a cluster, the leaders of partitions, and when to try again
-//! - `groups`, `reading`, `access`: the operations
-//! - `calls`: their blocking form
+//! - `groups`, `reading`: the operations
+//! - `calls`, `access`: their blocking form, and the calls about ACL rules and users
 //!
 //! Invariants
 //! - The client only reads, unless it is told to change ACL rules or users. It joins no group, and sends no request

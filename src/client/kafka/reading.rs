@@ -84,11 +84,8 @@ impl Reading {
             (0..self.ranges.len()).partition(|at| self.ranges[*at].from >= self.ranges[*at].until);
         for index in empty {
             let next = self.ranges[index].until;
-            self.send(
-                index,
-                Ok(KafkaChunk::new(next..next, PartitionBounds::default(), Vec::new())),
-            )
-            .await;
+            let chunk = KafkaChunk::new(next..next, PartitionBounds::default(), Vec::new());
+            self.send(index, Ok(chunk)).await;
         }
         if order.is_empty() {
             return;
