@@ -33,11 +33,10 @@ impl Client {
         name: &LogName,
         settings: LogSettings,
     ) -> Result<LogSummary, ClientError> {
-        let request =
-            v1::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
-        let call = |mut connection: Connection| {
-            let request = request.clone();
-            async move { connection.logs.create_log(request).await }
+        let call = |mut connection: Connection| async move {
+            let request =
+                v1::CreateLogRequest { log: name.to_string(), settings: Some(settings.into()) };
+            connection.logs.create_log(request).await
         };
         let is_taken = |refusal: &Refusal| refusal.stable_code() == StableCode::LogExists;
         let Some(created) = self.unbound().change(call, is_taken).await? else {

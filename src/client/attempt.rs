@@ -53,11 +53,8 @@ impl AttemptFailure {
 
     /// The server's code of the error, if it has responded.
     pub(super) fn code(&self) -> Option<StableCode> {
-        if let AttemptFailure::Rejected(rejection) = self {
-            Some(rejection.stable_code())
-        } else {
-            None
-        }
+        let AttemptFailure::Rejected(rejection) = self else { return None };
+        Some(rejection.stable_code())
     }
 
     /// Whether the call may have taken effect.
@@ -176,24 +173,16 @@ fn rejection(status: &Status, info: ErrorInfo) -> Refusal {
 }
 
 fn message_too_large(status: &Status) -> Refusal {
-    Refusal {
-        code: StableCode::BatchTooLarge.to_string(),
-        message: format!("the message exceeds the server's size limit: {}", status.message()),
-        hint: "append the batch in parts".to_owned(),
-        ..Refusal::default()
-    }
+    let message = format!("the message exceeds the server's size limit: {}", status.message());
+    Refusal::new(StableCode::BatchTooLarge, message, "append the batch in parts")
 }
 
 fn missing_method(status: &Status) -> Refusal {
     let cause = if status.message().is_empty() { "it is unimplemented" } else { status.message() };
-    Refusal {
-        code: StableCode::UpgradeNeeded.to_string(),
-        message: format!("the server lacks a gRPC method that this client needs: {cause}"),
-        hint: "upgrade the server to this client's version. If it has that version, check that the address is that \
-               of its gRPC interface, and that any proxy passes all services of `log.v1`"
-            .to_owned(),
-        ..Refusal::default()
-    }
+    let message = format!("the server lacks a gRPC method that this client needs: {cause}");
+    let hint = "upgrade the server to this client's version. If it has that version, check that the address is that \
+                of its gRPC interface, and that any proxy passes all services of `log.v1`";
+    Refusal::new(StableCode::UpgradeNeeded, message, hint)
 }
 
 /// Classifies a failure of the transport. A request was never sent if there was no connection, or if it was still

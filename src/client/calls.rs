@@ -75,7 +75,7 @@ impl Client {
     /// calls fail with `log_replaced`; call this again for the new one.
     #[must_use]
     pub fn log(&self, name: &LogName) -> Client {
-        let log = Arc::new(Binding::new(name.clone()));
+        let log = Arc::new(Binding { name: name.clone(), ..Binding::default() });
         Client { shared: Arc::new(SharedClient { log, ..SharedClient::clone(&self.shared) }) }
     }
 
@@ -368,10 +368,6 @@ struct BindingState {
 }
 
 impl Binding {
-    pub(super) fn new(name: LogName) -> Binding {
-        Binding { name, ..Binding::default() }
-    }
-
     /// Whether a lookup has given the offset that a producer needs.
     pub(super) fn is_looked_up(&self) -> bool {
         self.state.lock().is_looked_up

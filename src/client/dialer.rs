@@ -53,20 +53,14 @@ pub(super) struct DialCandidate {
 
 /// Opens connections with a client's configuration.
 #[derive(Clone, Debug)]
-pub(super) struct Dialer(ClientConfig);
+pub(super) struct Dialer {
+    pub(super) config: ClientConfig,
+}
 
 impl Dialer {
-    pub(super) const fn new(config: ClientConfig) -> Dialer {
-        Dialer(config)
-    }
-
-    pub(super) const fn config(&self) -> &ClientConfig {
-        &self.0
-    }
-
     /// Whether discovered nodes may be used. Without TLS, anyone listening at such an address could steal the token.
     pub(super) const fn may_discover(&self) -> bool {
-        self.0.token.is_none() || self.0.tls.is_some()
+        self.config.token.is_none() || self.config.tls.is_some()
     }
 
     /// Connects to one of the servers, preferring earlier ones. The error says how each has failed.
@@ -101,7 +95,7 @@ impl Dialer {
         id: u64,
     ) -> Result<Connected, String> {
         let longest = if server.is_listed { Duration::MAX } else { DISCOVERED_TIMEOUT };
-        let within = self.0.connect_timeout.min(longest);
+        let within = self.config.connect_timeout.min(longest);
         let start = Instant::now();
         let channel = net::within(within, self.channel(address, &server.uri)).await?;
         let mut connection = self.connection(channel, server.uri.clone(), id);
@@ -128,8 +122,9 @@ impl Dialer {
 
     /// Creates a channel that doesn't reconnect by itself, since the client may have to fail over to another node.
     async fn channel(&self, address: SocketAddr, server: &Uri) -> Result<Channel, String> {
-        let ClientConfig { connect_timeout, keep_alive_interval, keep_alive_timeout, .. } = self.0;
-        let tls = self.0.tls.as_ref().map(|tls| tls.connector(connect_timeout));
+        let ClientConfig { connect_timeout, keep_alive_interval, keep_alive_timeout, .. } =
+            self.config;
+        let tls = self.config.tls.as_ref().map(|tls| tls.connector(connect_timeout));
         let stream = tls::open(address, server.host().unwrap_or_default(), tls.as_ref()).await;
         let stream = SharedWrite::new(stream.map_err(|error| error.to_string())?);
         let coalescer = Coalescer::default();
@@ -152,7 +147,7 @@ impl Dialer {
 
     /// Says why a new connection has broken. A port with TLS just closes a plain one, so the reason doesn't show that.
     async fn explain_break(&self, address: SocketAddr, reason: String) -> String {
-        if self.0.tls.is_none()
+        if self.config.tls.is_none()
             && let Ok(authority) = address.to_string().parse()
             && expects_tls(&authority).await
         {
@@ -162,15 +157,15 @@ impl Dialer {
     }
 
     fn connection(&self, channel: Channel, server: Uri, id: u64) -> Connection {
-        let headers = CallHeaders(self.0.token.clone());
+        let headers = CallHeaders(self.config.token.clone());
         let cluster_calls = ClusterClient::with_interceptor(channel.clone(), headers.clone());
         let mut logs = LogsClient::with_interceptor(channel.clone(), headers.clone())
-            .max_decoding_message_size(self.0.max_message_bytes)
-            .max_encoding_message_size(self.0.max_message_bytes);
+            .max_decoding_message_size(self.config.max_message_bytes)
+            .max_encoding_message_size(self.config.max_message_bytes);
         let mut calls = LogClient::with_interceptor(channel, headers)
-            .max_decoding_message_size(self.0.max_message_bytes)
-            .max_encoding_message_size(self.0.max_message_bytes);
-        if self.0.gzip {
+            .max_decoding_message_size(self.config.max_message_bytes)
+            .max_encoding_message_size(self.config.max_message_bytes);
+        if self.config.gzip {
             logs = logs
                 .send_compressed(CompressionEncoding::Gzip)
                 .accept_compressed(CompressionEncoding::Gzip);

@@ -99,6 +99,11 @@ pub struct Refusal {
 }
 
 impl Refusal {
+    /// A rejection that the client infers by itself.
+    pub(super) fn new(code: StableCode, message: String, hint: &str) -> Refusal {
+        Refusal { code: code.to_string(), message, hint: hint.to_owned(), ..Refusal::default() }
+    }
+
     /// Reports an error that the client has found as a server would.
     pub(crate) fn of(error: &ServiceError) -> Refusal {
         let parts = error.parts();
@@ -131,14 +136,11 @@ impl Refusal {
 impl ClientError {
     /// The error for a change whose response was lost, if what its retry has `found` doesn't tell the outcome.
     pub(super) fn after_lost_response(found: &str) -> ClientError {
-        ClientError::Refused(Box::new(Refusal {
-            code: StableCode::AnswerLost.to_string(),
-            message: format!(
-                "a response was lost, so it is unknown whether the change was made. The retry has found: {found}"
-            ),
-            hint: "look at the present state before you repeat the change".to_owned(),
-            ..Refusal::default()
-        }))
+        let message = format!(
+            "a response was lost, so it is unknown whether the change was made. The retry has found: {found}"
+        );
+        let hint = "look at the present state before you repeat the change";
+        ClientError::Refused(Box::new(Refusal::new(StableCode::AnswerLost, message, hint)))
     }
 
     /// Returns the stable name of the error, for programs: the server's code, or one of `unavailable`, `deadline`,

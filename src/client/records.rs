@@ -204,12 +204,31 @@ impl Records {
         message
     }
 
+    fn request(&self) -> v1::ConsumeBatchRequest {
+        let message = |filter: RecordFilter| v1::Filter {
+            key: filter.key.map(Into::into),
+            headers: filter.headers.into_iter().map(Into::into).collect(),
+            grep: filter.grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
+            inverted_grep: filter.inverted_grep.map(|pattern| pattern.regex.to_string()),
+            since_us: filter.span.since_us,
+            until_us: filter.span.until_us,
+            needs_schema_id: filter.needs_schema_id,
+        };
+        v1::ConsumeBatchRequest {
+            filter: self.filter.clone().map(message),
+            offset: self.position.0,
+            end_offset: self.options.end.map(|end| end.0),
+            follow: self.options.follow,
+            max_records: self.options.max_records,
+            max_bytes: self.options.max_bytes,
+            skip_corrupt: self.options.skip_corrupt,
+            accepts_frames: self.frames.is_some(),
+        }
+    }
+
     /// Opens a new stream at the current position, and checks that the server still has the same log.
     async fn open(&mut self) -> Result<OpenStream, AttemptFailure> {
-        let request = &v1::ConsumeBatchRequest {
-            accepts_frames: self.frames.is_some(),
-            ..request(self.position, &self.options, self.filter.as_ref())
-        };
+        let request = &self.request();
         let open = |connection: Connection| async move {
             let opened = connection.clone().consume_batch(request.clone()).await?;
             Ok(opened.map(|messages| (connection, messages)))
@@ -318,36 +337,6 @@ impl Records {
     }
 }
 
-fn request(
-    from: Offset,
-    options: &RecordsOptions,
-    filter: Option<&RecordFilter>,
-) -> v1::ConsumeBatchRequest {
-    let filter = filter.cloned().map(
-        |RecordFilter { key, headers, grep, inverted_grep, span, needs_schema_id, .. }| {
-            v1::Filter {
-                key: key.map(Into::into),
-                headers: headers.into_iter().map(Into::into).collect(),
-                grep: grep.map(|pattern| pattern.regex.to_string()).unwrap_or_default(),
-                inverted_grep: inverted_grep.map(|pattern| pattern.regex.to_string()),
-                since_us: span.since_us,
-                until_us: span.until_us,
-                needs_schema_id,
-            }
-        },
-    );
-    v1::ConsumeBatchRequest {
-        filter,
-        offset: from.0,
-        end_offset: options.end.map(|end| end.0),
-        follow: options.follow,
-        max_records: options.max_records,
-        max_bytes: options.max_bytes,
-        skip_corrupt: options.skip_corrupt,
-        accepts_frames: false,
-    }
-}
-
 // Record fingerprints. After reconnecting, a stream compares its last record's fingerprint to detect a replaced log.
 
 /// Tells one record from another at the same offset.
@@ -371,27 +360,21 @@ impl RecordFingerprint {
 }
 
 /// Creates the error for a replaced log. It has the form of a rejection, since it follows from the server's responses,
-/// and callers already handle rejections.
+/// and callers already handle rejections. `next` is the end of a log that no longer reaches the record `last`.
 fn log_replaced(address: &str, last: Offset, next: Option<u64>) -> AttemptFailure {
     let what = match next {
-        Some(next) if next <= last.0 => {
-            format!(
-                "records up to {last} were read before, and now the log ends before offset {next}"
-            )
-        }
-        _ => format!("record {last} is not the one that was read before"),
+        Some(next) => format!(
+            "records up to {last} were read before, and now the log ends before offset {next}"
+        ),
+        None => format!("record {last} is not the one that was read before"),
     };
     let mut numbers = vec![("offset".to_owned(), last.0)];
     numbers.extend(next.map(|next| ("next".to_owned(), next)));
     numbers.sort();
-    AttemptFailure::Rejected(Refusal {
-        code: StableCode::LogReplaced.to_string(),
-        message: format!("{address} has another log by now, or lost its newest records: {what}"),
-        hint: "check what the log holds now, then read again from the offset that you need"
-            .to_owned(),
-        numbers,
-        ..Refusal::default()
-    })
+    let message = format!("{address} has another log by now, or lost its newest records: {what}");
+    let hint = "check what the log holds now, then read again from the offset that you need";
+    let refusal = Refusal::new(StableCode::LogReplaced, message, hint);
+    AttemptFailure::Rejected(Refusal { numbers, ..refusal })
 }
 
 /// How many large responses a backup waits for at once. `src/backup/pass/workers.rs` sets that limit.
@@ -425,7 +408,9 @@ impl Client {
 
     /// The saved producer table of a log that has reached `end`. It is empty if the server has none.
     pub(crate) async fn saved_producers(&self, end: Offset) -> Result<Vec<u8>, ClientError> {
-        Ok(self.request_frames(end..end, FrameForm::Expanded, true).await?.producers.into())
+        let mut request = frames_request(end..end, FrameForm::Expanded);
+        request.with_producers = true;
+        Ok(self.request_frames(&request).await?.producers.into())
     }
 
     async fn read_frames(
@@ -436,7 +421,7 @@ impl Client {
         // Only a backup asks for whole batches, and several of its transfers share the connection.
         let n_sharing = if form == FrameForm::Expanded { 1 } else { MAX_LARGE_TRANSFERS };
         let client = self.with_call_timeout(self.call_timeout().saturating_mul(n_sharing));
-        let response = client.request_frames(range, form, false).await?;
+        let response = client.request_frames(&frames_request(range, form)).await?;
         Ok(Frames {
             are_local: false,
             bytes: response.frames.into(),
@@ -458,29 +443,28 @@ impl Client {
         })
     }
 
+    /// Sends a request about the client's log.
     async fn request_frames(
         &self,
-        range: Range<Offset>,
-        form: FrameForm,
-        with_producers: bool,
+        request: &v1::ReadFramesRequest,
     ) -> Result<v1::ReadFramesResponse, ClientError> {
         let call = |mut connection: Connection| async move {
             let (log, log_id) = connection.log_and_id();
-            let request = v1::ReadFramesRequest {
-                log,
-                log_id,
-                offset: range.start.0,
-                end_offset: range.end.0,
-                accepts_compacted: true,
-                with_producers,
-                accepts_transactions: true,
-                accepts_batches: form != FrameForm::Expanded,
-                accepts_fast_codecs: form == FrameForm::WholeBatches,
-                only_missing_files: false,
-            };
-            connection.logs.read_frames(request).await
+            connection.logs.read_frames(v1::ReadFramesRequest { log, log_id, ..*request }).await
         };
         self.call_with_retries(call).await
+    }
+}
+
+fn frames_request(range: Range<Offset>, form: FrameForm) -> v1::ReadFramesRequest {
+    v1::ReadFramesRequest {
+        offset: range.start.0,
+        end_offset: range.end.0,
+        accepts_compacted: true,
+        accepts_transactions: true,
+        accepts_batches: form != FrameForm::Expanded,
+        accepts_fast_codecs: form == FrameForm::WholeBatches,
+        ..Default::default()
     }
 }
 
@@ -531,21 +515,15 @@ impl Client {
             baselines.get_or_insert_default().add_all(&of_log);
         }
 
-        let has_stored_access = logs.iter().any(|log| log.has_stored_access);
-        let hides_logs = logs.iter().any(|log| log.hides_logs);
-        let has_columns = logs.iter().any(|log| log.has_columns);
-        let allows_columns = logs.iter().any(|log| log.allows_columns);
-        let logs: Option<_> = logs.into_iter().map(parse).collect();
-        let logs = logs.ok_or_else(|| invalid("log"))?;
-        let ids = parse_ids(pages).ok_or_else(|| invalid("list of transactional ids"))?;
+        let parse_log = |log| parse(log).ok_or_else(|| invalid("log"));
         Ok(CatalogVersion {
-            logs,
-            ids,
+            has_stored_access: logs.iter().any(|log| log.has_stored_access),
+            hides_logs: logs.iter().any(|log| log.hides_logs),
+            has_columns: logs.iter().any(|log| log.has_columns),
+            allows_columns: logs.iter().any(|log| log.allows_columns),
+            logs: logs.into_iter().map(parse_log).collect::<Result<_, _>>()?,
+            ids: parse_ids(pages).ok_or_else(|| invalid("list of transactional ids"))?,
             baselines,
-            has_stored_access,
-            hides_logs,
-            has_columns,
-            allows_columns,
         })
     }
 
@@ -588,17 +566,8 @@ impl Client {
 
     /// The files that the client's log has lost. A node names none.
     pub(crate) async fn missing_files(&self) -> Result<FileLoss, ClientError> {
-        let call = |mut connection: Connection| async move {
-            let (log, log_id) = connection.log_and_id();
-            let request = v1::ReadFramesRequest {
-                log,
-                log_id,
-                only_missing_files: true,
-                ..Default::default()
-            };
-            connection.logs.read_frames(request).await
-        };
-        let response = self.call_with_retries(call).await?;
+        let request = v1::ReadFramesRequest { only_missing_files: true, ..Default::default() };
+        let response = self.request_frames(&request).await?;
         let offsets =
             response.missing_offsets.chunks_exact(2).map(|it| Offset(it[0])..Offset(it[1]));
         Ok(FileLoss { offsets: offsets.collect(), explains_damage: response.lacks_only_files })

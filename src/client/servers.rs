@@ -69,7 +69,7 @@ impl Servers {
         let listed = addresses.split(',').map(|address| uri(address.trim(), config));
         Ok(Servers {
             listed: listed.collect::<Result<_, _>>()?,
-            dialer: Dialer::new(config.clone()),
+            dialer: Dialer { config: config.clone() },
             discovered: Mutex::default(),
             current: tokio::sync::Mutex::default(),
         })
@@ -171,7 +171,7 @@ impl Servers {
     /// Refreshes the list of nodes. On failure, the old list stays.
     async fn discover(&self, connection: &Connection) {
         let mut calls = connection.calls.clone();
-        let within = self.dialer.config().connect_timeout;
+        let within = self.dialer.config.connect_timeout;
         if let Ok(Ok(response)) = timeout(within, calls.get_servers(GetServersRequest {})).await {
             self.record_discovery(connection, response.into_inner());
         }
@@ -189,7 +189,7 @@ impl Servers {
         discovered.cluster = cluster;
         if self.dialer.may_discover() {
             let named = response.servers.iter().take(MAX_DISCOVERED);
-            let named = named.filter_map(|server| uri(&server.rpc_addr, self.dialer.config()).ok());
+            let named = named.filter_map(|server| uri(&server.rpc_addr, &self.dialer.config).ok());
             discovered.servers = named.filter(|server| !self.listed.contains(server)).collect();
         }
     }
@@ -201,7 +201,8 @@ pub(crate) async fn connect_directly(
     config: ClientConfig,
 ) -> Result<LogCalls, ClientError> {
     let server = DialCandidate { uri: uri(address, &config)?, is_listed: true, cluster: 0 };
-    match Dialer::new(config).connect_to(&server, false, 0).await {
+    let dialer = Dialer { config };
+    match dialer.connect_to(&server, false, 0).await {
         Ok((connection, _)) => Ok(connection.calls),
         Err(reason) => Err(ClientError::Unavailable { address: address.to_owned(), reason }),
     }

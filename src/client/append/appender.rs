@@ -10,7 +10,7 @@ use std::task::{Context, Poll, ready};
 
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
-use super::task::{AppendTask, AppenderCommand, Permits, QueuedRecord};
+use super::task::{AppendTask, AppenderCommand, QueuedRecord};
 use crate::client::{AppenderConfig, Client, ClientError};
 use crate::service::{NewRecord, Offset};
 
@@ -53,13 +53,10 @@ impl Appender {
     pub async fn append(&self, record: NewRecord) -> Result<PendingOffset, ClientError> {
         let bytes = u32::try_from(record.content_bytes()).unwrap_or(u32::MAX);
         let bytes = bytes.clamp(1, self.max_in_flight_bytes);
-        let permits = Permits {
-            _record: Arc::clone(&self.free_records).acquire_owned().await.map_err(|_| ended())?,
-            _bytes: Arc::clone(&self.free_bytes)
-                .acquire_many_owned(bytes)
-                .await
-                .map_err(|_| ended())?,
-        };
+        let of_records = Arc::clone(&self.free_records).acquire_owned().await;
+        let of_records = of_records.map_err(|_| ended())?;
+        let of_bytes = Arc::clone(&self.free_bytes).acquire_many_owned(bytes).await;
+        let permits = [of_records, of_bytes.map_err(|_| ended())?];
         let (reply, pending) = oneshot::channel();
         let command = AppenderCommand::Append(QueuedRecord { record, reply, permits });
         self.commands.send(command).await.map_err(|_| ended())?;

@@ -17,14 +17,8 @@ const MAX_LINGER: Duration = Duration::from_secs(365 * 86_400);
 pub(super) struct QueuedRecord {
     pub(super) record: NewRecord,
     pub(super) reply: oneshot::Sender<Result<Offset, ClientError>>,
-    pub(super) permits: Permits,
-}
-
-/// A record's share of the in-flight limits, held until it is acknowledged.
-#[derive(Debug)]
-pub(super) struct Permits {
-    pub(super) _record: OwnedSemaphorePermit,
-    pub(super) _bytes: OwnedSemaphorePermit,
+    /// The record's share of the in-flight limits on records and on bytes, held until it is acknowledged.
+    pub(super) permits: [OwnedSemaphorePermit; 2],
 }
 
 /// A command to the task.

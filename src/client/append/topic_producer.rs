@@ -209,10 +209,9 @@ impl TopicProducer {
             loop {
                 match records.next_chunk().await {
                     Ok(Some(chunk)) => {
-                        chunk
-                            .records
-                            .iter()
-                            .for_each(|it| check.note(partition, it.key.as_deref()));
+                        for record in &chunk.records {
+                            check.note(partition, record.key.as_deref());
+                        }
                     }
                     Err(error) if error.stable_code() == StableCode::PermissionDenied => {
                         return Err(error);
