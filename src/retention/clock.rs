@@ -19,7 +19,7 @@ use crate::log::MAX_TIME_AHEAD;
 pub(super) struct ClockReading {
     /// The wall clock in Unix microseconds, which can be set.
     pub(super) wall_us: u64,
-    /// The monotonic time since the server started.
+    /// The monotonic time since a fixed moment.
     pub(super) running: Duration,
 }
 

@@ -72,13 +72,14 @@ fn without_gaps(log: &dyn RetainedLog) -> Vec<SegmentInfo> {
 }
 
 /// The state of retention for one log.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct RetentionEnforcer {
     clock: Clock,
     /// The times of each segment's newest record, and of the active one's oldest. They never change, so each is read
     /// once.
     times: BTreeMap<Offset, Option<u64>>,
-    started: Instant,
+    /// The time of the first check.
+    started: Option<Instant>,
     /// The time of the last check, its limits, and the base offset of the segment that was active after it.
     last_check: Option<(Instant, Retention, Option<Offset>)>,
     /// [`KeepFrom::for_size`] at the last check.
@@ -87,22 +88,6 @@ pub(crate) struct RetentionEnforcer {
     n_failed_checks: u64,
     /// The log start offset after the latest removal.
     pub(crate) removed_to: Offset,
-}
-
-impl Default for RetentionEnforcer {
-    fn default() -> RetentionEnforcer {
-        let clock = Clock::default();
-        let times = BTreeMap::new();
-        RetentionEnforcer {
-            clock,
-            times,
-            started: Instant::now(),
-            last_check: None,
-            last_for_size: Offset(0),
-            n_failed_checks: 0,
-            removed_to: Offset(0),
-        }
-    }
 }
 
 impl RetentionEnforcer {
@@ -128,7 +113,8 @@ impl RetentionEnforcer {
 
         self.last_for_size = keep_from.for_size;
         let before = active();
-        let reading = ClockReading { wall_us: now_us(), running: self.started.elapsed() };
+        let started = *self.started.get_or_insert_with(Instant::now);
+        let reading = ClockReading { wall_us: now_us(), running: started.elapsed() };
         let checked = self.check(log, retention, keep_from, reading);
         // A segment that this check has started is no reason for another one.
         let base = if matches!(checked, Ok(true)) { active() } else { before };

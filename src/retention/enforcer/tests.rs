@@ -54,7 +54,8 @@ fn enforcer(log: &Arc<Log>, max_age: Option<Duration>, max_bytes: Option<u64>) -
 }
 
 fn check_at((enforcer, log, retention): &mut Enforcer, wall_us: u64) {
-    let reading = ClockReading { wall_us, running: enforcer.started.elapsed() };
+    let started = *enforcer.started.get_or_insert_with(Instant::now);
+    let reading = ClockReading { wall_us, running: started.elapsed() };
     enforcer.check(log, *retention, FITS, reading).expect("checked");
 }
 
