@@ -32,7 +32,7 @@ const MAX_UNPACKED_US: u64 = 24 * 3600 * 1_000_000;
 const N_SYNCS: usize = 16;
 
 /// A cut, and how far it is uploaded.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Cut {
     pub(super) catalog: Catalog,
     pub(super) time_us: u64,
@@ -59,7 +59,7 @@ pub(super) struct Cut {
 }
 
 /// One log of a cut.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct CutLog {
     pub(super) entry: LogEntry,
     pub(super) start: Offset,
@@ -112,14 +112,7 @@ impl Cut {
             time_us,
             n_truncations,
             n_removals,
-            logs: BTreeMap::new(),
-            waiting: VecDeque::new(),
-            failed: BTreeMap::new(),
-            unpacked: BTreeMap::new(),
-            missed: BTreeSet::new(),
-            is_last_attempt: false,
-            is_abandoned: false,
-            is_finished: false,
+            ..Cut::default()
         };
 
         for (entry, log) in catalog.logs().zip(noted.await?) {
@@ -214,13 +207,8 @@ impl CutLog {
             start: start_of(&*log),
             first_local: log.first_local(),
             end: log.offsets().end,
-            decided: Decided::default(),
-            outcomes: None,
             segments: log.segments().into(),
-            lost_packs: BTreeSet::new(),
-            packs_early: false,
-            layout: PackLayout::default(),
-            may_be_rewritten: false,
+            ..CutLog::default()
         })
     }
 

@@ -96,13 +96,10 @@ impl Base {
     pub(super) async fn announce(&self, context: Context<'_>) -> Result<(), ServiceError> {
         let stored =
             context.logs.backend.cached_catalog().and_then(|catalog| catalog.bucket.clone());
-        match stored {
-            None => store(context, self.state.clone()).await,
-            Some(stored) if self.root.is_none() && stored.url != self.state.url => {
-                store(context, self.state.clone()).await
-            }
-            Some(_) => Ok(()),
+        if stored.is_none_or(|stored| self.root.is_none() && stored.url != self.state.url) {
+            store(context, self.state.clone()).await?;
         }
+        Ok(())
     }
 
     /// Adds a manifest's name to the catalog, before the root may name it.

@@ -69,22 +69,18 @@ impl Losses {
     pub(super) fn note_faults(&mut self, faults: Vec<PackFault>) -> Option<String> {
         let mut reason = None;
         for fault in faults {
-            reason = Some(self.note_fault(fault));
+            match fault {
+                PackFault::Missing(key) => {
+                    self.missing.insert(key);
+                    reason = Some(format!("its pack {key} is missing, or has another size"));
+                }
+                PackFault::Unreadable(key, error) => {
+                    self.unreadable.insert(key);
+                    reason = Some(error.to_string());
+                }
+            }
         }
         reason
-    }
-
-    fn note_fault(&mut self, fault: PackFault) -> String {
-        match fault {
-            PackFault::Missing(key) => {
-                self.missing.insert(key);
-                format!("its pack {key} is missing, or has another size")
-            }
-            PackFault::Unreadable(key, error) => {
-                self.unreadable.insert(key);
-                error.to_string()
-            }
-        }
     }
 
     /// Forgets the objects that a new manifest doesn't need. The next eviction checks unreadable packs again.

@@ -66,12 +66,8 @@ pub(super) fn local_sizes(
         let counted = segments.iter().filter(|it| it.base_offset < it.next_offset.min(end));
         Some((entry.id, counted.map(size).sum()))
     };
-    Ok(table
-        .catalog()?
-        .logs()
-        .filter(|entry| !entry.may_be_compacted())
-        .filter_map(of_log)
-        .collect())
+    let catalog = table.catalog()?;
+    Ok(catalog.logs().filter(|entry| !entry.may_be_compacted()).filter_map(of_log).collect())
 }
 
 /// The size on the disk of all logs that may be evicted.
@@ -93,11 +89,8 @@ pub(super) fn prepare_early_packs(
         EarlyPacks::Largest { min_bytes } => {
             let sizes = local_sizes(table, &Ends::new())?;
             let mean = sizes.values().sum::<u64>() / (sizes.len() as u64).max(1);
-            sizes
-                .into_iter()
-                .filter(|(_, n_bytes)| *n_bytes >= mean.max(min_bytes))
-                .map(|(id, _)| id)
-                .collect()
+            let largest = sizes.into_iter().filter(|(_, n_bytes)| *n_bytes >= mean.max(min_bytes));
+            largest.map(|(id, _)| id).collect()
         }
     };
 

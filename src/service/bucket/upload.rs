@@ -87,7 +87,7 @@ impl<'a> Upload<'a> {
         for (id, log) in &cut.logs {
             let stored = self.manifest.logs.entry(*id).or_default();
             stored.outcomes.clone_from(&log.outcomes);
-            raise_start(stored, log.start);
+            stored.copies_mut().for_each(|copy| copy.raise_start(log.start));
         }
 
         while let Some(id) = cut.waiting.pop_front() {
@@ -478,10 +478,6 @@ impl<'a> Upload<'a> {
 /// The beginning of a compacted log's new copy.
 fn new_copy(survey: &UploadSurvey) -> BucketCopy {
     BucketCopy { compacted_to: survey.compacted_to, ..BucketCopy::at(survey.start) }
-}
-
-fn raise_start(stored: &mut ManifestLog, start: Offset) {
-    stored.copies_mut().for_each(|copy| copy.raise_start(start));
 }
 
 fn highest_start(stored: &ManifestLog) -> Offset {

@@ -279,9 +279,9 @@ impl<'a> BucketWriter<'a> {
             return self.evict(manifest).await;
         }
         let bucket = &self.context.served.bucket;
-        let listing = self.sweeper.note_lost_objects(bucket, manifest, &mut self.losses).await;
+        let is_listed = self.sweeper.note_lost_objects(bucket, manifest, &mut self.losses).await;
         self.evict(manifest).await?;
-        if listing == ObjectListing::Succeeded {
+        if is_listed {
             self.sweeper.sweep(bucket, root, manifest).await;
         }
         Ok(())
@@ -504,32 +504,25 @@ pub(super) struct Sweeper {
     pub(super) problems: Vec<String>,
 }
 
-/// Whether the bucket's objects could be listed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ObjectListing {
-    Succeeded,
-    Failed,
-}
-
 impl Sweeper {
     pub(super) fn is_due(&self) -> bool {
         self.due.is_none_or(|due| Instant::now() >= due)
     }
 
-    /// Looks for lost objects of the current manifest.
+    /// Looks for lost objects of the current manifest. Returns whether the objects could be listed.
     async fn note_lost_objects(
         &mut self,
         bucket: &Bucket,
         manifest: &Manifest,
         losses: &mut Losses,
-    ) -> ObjectListing {
+    ) -> bool {
         self.problems.clear();
         let missing = match find_missing(bucket, manifest).await {
             Ok(missing) => missing,
             Err(error) => {
                 self.note(format!("the backup can't be checked for lost objects: {error}"));
                 self.due = Some(Instant::now() + LISTING_RETRY);
-                return ObjectListing::Failed;
+                return false;
             }
         };
         self.has_listed = true;
@@ -537,7 +530,7 @@ impl Sweeper {
         if let Some(problem) = losses.problem(&bucket.url) {
             tracing::error!("{problem}");
         }
-        ObjectListing::Succeeded
+        true
     }
 
     /// Deletes what no manifest needs. A failure only costs space, so it doesn't fail the cycle.
