@@ -62,7 +62,7 @@ pub(crate) struct HealthState {
 
 impl HealthState {
     fn file_faults(&self) -> Vec<FileFault> {
-        self.scrub.as_ref().map(|scrub| scrub.file_faults.all()).unwrap_or_default()
+        self.scrub.as_ref().map(|scrub| scrub.file_faults()).unwrap_or_default()
     }
 
     /// Why reloads have rejected files. A file that serves both clients and peers counts once.

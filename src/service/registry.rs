@@ -20,13 +20,17 @@ use crate::text::time::micros_ago;
 /// The default and the largest number of logs in a page.
 const MAX_PAGE_LOGS: u64 = 1000;
 
+/// The minimum time between two warnings about the same topic.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
 /// The logs of a server. It listens while they are still being opened; until then, calls fail with `starting`.
 #[derive(Debug, Default)]
 pub struct LogRegistry {
     opened: SetOnce<Opened>,
     progress: ProgressNote,
     is_replicated: bool,
-    expiry: ExpiryCheck,
+    /// The start of the current interval, and the topics that have had their warning of expired records in it.
+    warned_of_expiry: Mutex<Option<(Instant, BTreeSet<LogName>)>>,
     /// The frequent removals by clients of all interfaces.
     pub(crate) summary: Summary,
     pub(crate) health_state: Arc<HealthState>,
@@ -133,8 +137,45 @@ impl LogRegistry {
                 ..NewRecord::default()
             }],
         };
-        let n_expired = self.expiry.count(self.set()?, (name, log), records).await;
+        let n_expired = self.count_expired(self.set()?, name, log, records).await;
         Ok(Queued { pending: log.submit_append(append).await?, n_expired })
+    }
+
+    /// Counts the records of a batch that retention would remove as soon as they are appended, because their own times
+    /// are too old, and warns of them.
+    async fn count_expired(
+        &self,
+        logs: &Logs,
+        name: &LogName,
+        log: &LogHandle,
+        records: &[NewRecord],
+    ) -> u64 {
+        // Most records have no time of their own, and they shouldn't pay for a look at the catalog.
+        let has_time = records.first().is_some_and(|first| first.timestamp_us.is_some());
+        let Some(age) = has_time.then(|| retain_age(logs, name)).flatten() else { return 0 };
+        let oldest_us = micros_ago(age);
+        let n_records = NewRecord::count_before(records, oldest_us);
+        if n_records == 0 || log.time_rules().is_append_time {
+            return 0;
+        }
+        // If the log has a newer record, the batch gets that record's time. The box keeps every append's future small.
+        if Box::pin(newest_time(log)).await >= Some(oldest_us) {
+            return 0;
+        }
+        if self.try_claim_warning(name.topic_name()) {
+            tracing::warn!(
+                log = name.as_str(),
+                "a client appends records whose timestamps are older than the retention, which may remove them at \
+                 once: give them the present time, or raise the retention"
+            );
+        }
+        n_records
+    }
+
+    fn try_claim_warning(&self, topic: LogName) -> bool {
+        let mut warned = self.warned_of_expiry.lock();
+        warned.take_if(|(since, _)| since.elapsed() >= WARNING_INTERVAL);
+        warned.get_or_insert_with(|| (Instant::now(), BTreeSet::new())).1.insert(topic)
     }
 
     /// A page of the logs that `is_visible` accepts, and the name after which the next page begins.
@@ -169,55 +210,6 @@ impl LogRegistry {
     /// Whether the logs are replicated. That is known before [`LogRegistry::cluster`] is.
     pub(crate) const fn is_replicated(&self) -> bool {
         self.is_replicated
-    }
-}
-
-// Notices records that retention would remove as soon as they are appended, because their own times are too old.
-
-/// The minimum time between two warnings about the same topic.
-const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-
-/// Counts such records, and warns of them in the server's log.
-#[derive(Debug, Default)]
-pub(super) struct ExpiryCheck {
-    /// The start of the current interval, and the topics that have had their warning in it.
-    warned: Mutex<Option<(Instant, BTreeSet<LogName>)>>,
-}
-
-impl ExpiryCheck {
-    /// Counts the records of a batch that will be older than the log's retention once they are appended.
-    pub(super) async fn count(
-        &self,
-        logs: &Logs,
-        (name, log): (&LogName, &LogHandle),
-        records: &[NewRecord],
-    ) -> u64 {
-        // Most records have no time of their own, and they shouldn't pay for a look at the catalog.
-        let has_time = records.first().is_some_and(|first| first.timestamp_us.is_some());
-        let Some(age) = has_time.then(|| retain_age(logs, name)).flatten() else { return 0 };
-        let oldest_us = micros_ago(age);
-        let n_records = NewRecord::count_before(records, oldest_us);
-        if n_records == 0 || log.time_rules().is_append_time {
-            return 0;
-        }
-        // If the log has a newer record, the batch gets that record's time. The box keeps every append's future small.
-        if Box::pin(newest_time(log)).await >= Some(oldest_us) {
-            return 0;
-        }
-        if self.try_claim_warning(name.topic_name()) {
-            tracing::warn!(
-                log = name.as_str(),
-                "a client appends records whose timestamps are older than the retention, which may remove them at \
-                 once: give them the present time, or raise the retention"
-            );
-        }
-        n_records
-    }
-
-    fn try_claim_warning(&self, topic: LogName) -> bool {
-        let mut warned = self.warned.lock();
-        warned.take_if(|(since, _)| since.elapsed() >= WARNING_INTERVAL);
-        warned.get_or_insert_with(|| (Instant::now(), BTreeSet::new())).1.insert(topic)
     }
 }
 

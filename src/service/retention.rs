@@ -28,7 +28,7 @@ pub(crate) fn start_retention(
     background: &Background,
 ) -> io::Result<()> {
     let mut enforcers = BTreeMap::<_, (RetentionEnforcer, SizeCheck)>::new();
-    let mut space = SpaceWarning::default();
+    let mut has_warned_of_space = false;
     let mut rollback = RollbackWarning::start(Arc::clone(&table));
     let mut keeper = BaselineKeeper::new(default.max_bytes);
     let summary = Summary::default();
@@ -44,7 +44,7 @@ pub(crate) fn start_retention(
         if let Some(served) = table.bucket() {
             served.removals.note(&catalog);
         }
-        space.check(&catalog);
+        warn_if_nearly_full(&catalog, &mut has_warned_of_space);
         rollback.check();
 
         let manifest = table.bucket().and_then(|served| served.manifests.loaded());
@@ -111,22 +111,15 @@ const WARN_PERCENT: u64 = 80;
 const RESET_PERCENT: u64 = 75;
 
 /// Warns before the catalog is so full that it rejects new groups and cursors.
-#[derive(Debug, Default)]
-pub(super) struct SpaceWarning {
-    has_warned: bool,
-}
-
-impl SpaceWarning {
-    pub(super) fn check(&mut self, catalog: &Catalog) {
-        let (n_bytes, max_bytes) = catalog.usage_bytes();
-        let percent = 100 * n_bytes / max_bytes;
-        self.has_warned &= percent >= RESET_PERCENT;
-        if percent >= WARN_PERCENT && !self.has_warned {
-            self.has_warned = true;
-            tracing::warn!(
-                "the catalog is {percent} % full, and from 90 % on it rejects new groups and cursors: remove unused \
-                 ones with `proglog groups delete`, or set --group-retention"
-            );
-        }
+fn warn_if_nearly_full(catalog: &Catalog, has_warned: &mut bool) {
+    let (n_bytes, max_bytes) = catalog.usage_bytes();
+    let percent = 100 * n_bytes / max_bytes;
+    *has_warned &= percent >= RESET_PERCENT;
+    if percent >= WARN_PERCENT && !*has_warned {
+        *has_warned = true;
+        tracing::warn!(
+            "the catalog is {percent} % full, and from 90 % on it rejects new groups and cursors: remove unused \
+             ones with `proglog groups delete`, or set --group-retention"
+        );
     }
 }

@@ -22,7 +22,9 @@ pub(crate) struct ScrubState {
     pub(crate) dir: ScrubbedDir,
     /// The time from the start of one pass to that of the next; `None` if there are no passes.
     pub(crate) interval: Option<Duration>,
-    pub(crate) file_faults: FileFaults,
+    /// The known damage in the files that the next start needs, apart from the segments of the logs. It isn't saved,
+    /// because the scrub checks those files soon after each start.
+    file_faults: Mutex<Vec<FileFault>>,
     pub(crate) repairs: Repairs,
     /// `None` on a node, whose status has the advice.
     advice: Option<Advice>,
@@ -95,7 +97,7 @@ impl ScrubState {
         ScrubState {
             dir,
             interval,
-            file_faults: FileFaults::default(),
+            file_faults: Mutex::default(),
             repairs: Repairs::default(),
             advice,
             shared,
@@ -142,6 +144,22 @@ impl ScrubState {
         self.shared.lock().stored.findings.len() as u64
     }
 
+    pub(crate) fn file_faults(&self) -> Vec<FileFault> {
+        self.file_faults.lock().clone()
+    }
+
+    /// Takes the result of a check of the server's own files, and logs what has changed.
+    pub(crate) fn replace_file_faults(&self, found: Vec<FileFault>) {
+        let mut known = self.file_faults.lock();
+        for new in found.iter().filter(|new| known.iter().all(|old| old.path != new.path)) {
+            tracing::error!("{}", new.message);
+        }
+        for old in known.iter().filter(|old| found.iter().all(|new| new.path != old.path)) {
+            tracing::warn!("{} was damaged, and is now sound or gone", old.path.display());
+        }
+        *known = found;
+    }
+
     /// Describes the oldest finding, and counts the others.
     pub(crate) fn summary(&self) -> Option<String> {
         match &self.shared.lock().stored.findings[..] {
@@ -171,12 +189,8 @@ impl ScrubState {
             other => matches!(other, LogError::OutcomesDamaged { .. }),
         };
         let damage = if is_about_outcomes {
-            Some(FileDamage {
-                segment: None,
-                offsets: None,
-                reason: error.to_string(),
-                foreign: None,
-            })
+            let reason = error.to_string();
+            Some(FileDamage { segment: None, offsets: None, reason, foreign: None })
         } else {
             self.dir.locate(error).map(|(_, _, damage)| damage)
         };
@@ -268,29 +282,6 @@ fn add(findings: &mut Vec<Finding>, found: Finding) {
     known.foreign = found.foreign.or(known.foreign);
     let both = known.offsets.take().into_iter().chain(found.offsets);
     known.offsets = both.reduce(|one, other| one.start.min(other.start)..one.end.max(other.end));
-}
-
-/// The known damage in the files that a server's next start needs, apart from the segments of its logs. It isn't saved,
-/// because the scrub checks those files soon after each start.
-#[derive(Debug, Default)]
-pub(crate) struct FileFaults(Mutex<Vec<FileFault>>);
-
-impl FileFaults {
-    pub(crate) fn all(&self) -> Vec<FileFault> {
-        self.0.lock().clone()
-    }
-
-    /// Takes the result of a check, and logs what has changed.
-    pub(crate) fn replace(&self, found: Vec<FileFault>) {
-        let mut known = self.0.lock();
-        for new in found.iter().filter(|new| known.iter().all(|old| old.path != new.path)) {
-            tracing::error!("{}", new.message);
-        }
-        for old in known.iter().filter(|old| found.iter().all(|new| new.path != old.path)) {
-            tracing::warn!("{} was damaged, and is now sound or gone", old.path.display());
-        }
-        *known = found;
-    }
 }
 
 /// What a standalone server advises for its damage: the cheapest way that works, and then the dearer ones.

@@ -17,17 +17,25 @@ const START_DELAY: Duration = Duration::from_secs(5 * 60);
 
 const RECHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// The server's own files are checked at the end of each pass, and also this often, because most don't last for a week.
+const FILES_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// An operator waits for the end of a fault to restart the server.
+const FILES_INTERVAL_WITH_FAULTS: Duration = Duration::from_secs(10);
+
 /// Runs until the server stops.
 pub(super) fn run(table: &dyn LogTable, state: &ScrubState) {
-    let files = ServerFiles::due_after(state.interval.map(start_delay));
-    let mut scrub = Scrub { pacer: Pacer::new(table, state), files, recheck_at: Instant::now() };
+    let files_due_at = state.interval.map(|interval| Instant::now() + start_delay(interval));
+    let pacer = Pacer::new(table, state);
+    let mut scrub = Scrub { pacer, files_due_at, recheck_at: Instant::now() };
     let _stopping = scrub.run();
     scrub.pacer.save();
 }
 
 struct Scrub<'a> {
     pacer: Pacer<'a>,
-    files: ServerFiles,
+    /// `None` if the scrub is off.
+    files_due_at: Option<Instant>,
     recheck_at: Instant,
 }
 
@@ -52,7 +60,9 @@ impl Scrub<'_> {
 
     /// Checks the server's own files, and those of all findings again. Logs the findings that remain.
     fn recheck_if_due(&mut self) -> ControlFlow<()> {
-        self.files.check_if_due(&mut self.pacer)?;
+        if self.files_due_at.is_some_and(|due_at| due_at <= Instant::now()) {
+            self.check_files()?;
+        }
         if Instant::now() < self.recheck_at {
             return ControlFlow::Continue(());
         }
@@ -95,7 +105,7 @@ impl Scrub<'_> {
                 state.update_progress(|progress| progress.has_skipped = true);
             }
         }
-        let has_checked_files = self.files.check(&mut self.pacer)?;
+        let has_checked_files = self.check_files()?;
 
         state.update_progress(|progress| {
             progress.position = None;
@@ -112,6 +122,31 @@ impl Scrub<'_> {
             tracing::info!("the scrub has finished a pass");
         }
         ControlFlow::Continue(())
+    }
+
+    /// Checks the files that the next start needs, apart from the segments of the logs. Continues with whether the
+    /// check has had a result, and breaks if the server stops.
+    fn check_files(&mut self) -> ControlFlow<(), bool> {
+        let pacer = &mut self.pacer;
+        let state = pacer.state;
+        let table = pacer.table;
+        let rate = mem::replace(&mut pacer.rate, MAX_RATE);
+        let checked = table.scrub_files(&mut |n_bytes| {
+            state.count_read(n_bytes);
+            pacer.pay(n_bytes)
+        });
+        pacer.rate = rate;
+        // A stop may have cancelled the check.
+        pacer.pay(0)?;
+        let has_result = checked.is_ok();
+        match checked {
+            Ok(faults) => state.replace_file_faults(faults),
+            Err(error) => tracing::warn!(%error, "the scrub can't check the server's own files"),
+        }
+        let is_sound = state.file_faults().is_empty();
+        let pause = if is_sound { FILES_INTERVAL } else { FILES_INTERVAL_WITH_FAULTS };
+        self.files_due_at = state.interval.map(|interval| Instant::now() + pause.min(interval));
+        ControlFlow::Continue(has_result)
     }
 
     fn cost_bytes(&self, log: &LogEntry) -> u64 {
@@ -178,55 +213,5 @@ fn conclude(log: &LogEntry, checked: Result<(), Halt>) -> ControlFlow<(), bool> 
             tracing::warn!(log = log.name.as_str(), %error, "the scrub can't check this log");
             ControlFlow::Continue(false)
         }
-    }
-}
-
-const INTERVAL: Duration = Duration::from_secs(3600);
-
-/// An operator waits for the end of a fault to restart the server.
-const INTERVAL_WITH_FAULTS: Duration = Duration::from_secs(10);
-
-/// Decides when the scrub checks the files that the next start needs, apart from the segments of the logs.
-///
-/// That happens at the end of each pass, and also every hour, because most of those files don't last for a week.
-pub(super) struct ServerFiles {
-    /// `None` if the scrub is off.
-    due_at: Option<Instant>,
-}
-
-impl ServerFiles {
-    fn due_after(delay: Option<Duration>) -> ServerFiles {
-        ServerFiles { due_at: delay.map(|delay| Instant::now() + delay) }
-    }
-
-    /// Breaks if the server stops.
-    fn check_if_due(&mut self, pacer: &mut Pacer<'_>) -> ControlFlow<()> {
-        if self.due_at.is_some_and(|due_at| due_at <= Instant::now()) {
-            self.check(pacer)?;
-        }
-        ControlFlow::Continue(())
-    }
-
-    /// Continues with whether the check has had a result.
-    pub(super) fn check(&mut self, pacer: &mut Pacer<'_>) -> ControlFlow<(), bool> {
-        let state = pacer.state;
-        let table = pacer.table;
-        let rate = mem::replace(&mut pacer.rate, MAX_RATE);
-        let checked = table.scrub_files(&mut |n_bytes| {
-            state.count_read(n_bytes);
-            pacer.pay(n_bytes)
-        });
-        pacer.rate = rate;
-        // A stop may have cancelled the check.
-        pacer.pay(0)?;
-        let has_result = checked.is_ok();
-        match checked {
-            Ok(faults) => state.file_faults.replace(faults),
-            Err(error) => tracing::warn!(%error, "the scrub can't check the server's own files"),
-        }
-        let pause =
-            if state.file_faults.all().is_empty() { INTERVAL } else { INTERVAL_WITH_FAULTS };
-        self.due_at = state.interval.map(|interval| Instant::now() + pause.min(interval));
-        ControlFlow::Continue(has_result)
     }
 }
