@@ -12,7 +12,7 @@ use rustix::fs::statvfs;
 use thiserror::Error;
 
 use super::ServiceError;
-use crate::locks::{Mutex, MutexGuard};
+use crate::locks::Mutex;
 use crate::telemetry::DiskFigures;
 
 /// The used and the free space of a file system.
@@ -246,7 +246,7 @@ impl DiskCheck {
     /// The usage of bytes, without the packer's temporary file, and of inodes. A failure is logged once, and should
     /// change nothing: neither rejecting nor accepting appends is known to be right.
     fn measure(&mut self) -> Option<(DiskUse, Option<Usage>)> {
-        let temporary_bytes = self.temporary.lock();
+        let temporary_bytes = self.temporary.total.lock();
         self.temporary_bytes = *temporary_bytes;
         let measured = (self.watch.gauge)().map(|usage| usage.without(*temporary_bytes));
         drop(temporary_bytes);
@@ -295,7 +295,7 @@ impl Usage {
 /// Shared by the writer of a file, which sets its size, and the measurement of the disk.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TemporaryBytes {
-    /// The size of all files. Locked before `own`.
+    /// The size of all files, which stays as it is while the disk is measured. Locked before `own`.
     total: Arc<Mutex<u64>>,
     own: Arc<Mutex<u64>>,
 }
@@ -310,11 +310,6 @@ impl TemporaryBytes {
         let mut total = self.total.lock();
         *total -= mem::replace(&mut *self.own.lock(), n_bytes);
         *total += n_bytes;
-    }
-
-    /// The size of all files, which stays as it is until the guard is dropped.
-    fn lock(&self) -> MutexGuard<'_, u64> {
-        self.total.lock()
     }
 }
 

@@ -70,10 +70,8 @@ use crate::service::{Background, TemporaryBytes};
 use crate::telemetry::PackFigures;
 
 pub(super) use self::keep_from::KeepFrom;
-pub(crate) use self::keep_from::compactable_to;
-pub(crate) use self::keep_from::of_pass as limit_of_compaction;
-pub(crate) use self::run::lacks_space;
-pub(crate) use self::run::{bytes_to_free_for_pack, free_bytes_for_pack};
+pub(crate) use self::keep_from::{compactable_to, of_pass as limit_of_compaction};
+pub(crate) use self::run::{bytes_to_free_for_pack, free_bytes_for_pack, lacks_space};
 
 /// The pause between two checks of all logs.
 const TICK: Duration = Duration::from_secs(1);

@@ -27,10 +27,10 @@ impl Logs {
     /// Waits until no other request has the lock of this id. Fails with `no_leader` unless this server leads.
     pub(crate) async fn lock_transaction(&self, id: &str) -> Result<IdLock, ServiceError> {
         let backend = &self.backend;
-        let guard = backend.coordinator().ids.lock(id, || backend.cached_catalog()).await;
+        let connections = backend.coordinator().ids.lock(id, || backend.cached_catalog()).await;
         let term = backend.leading_term().ok_or(LogError::NoLeader)?;
         let catalog = self.catalog_as_leader(term).await?;
-        Ok(IdLock::new(Arc::clone(backend), id.to_owned(), guard, term, catalog))
+        Ok(IdLock { logs: self.clone(), id: id.to_owned(), connections, term, catalog })
     }
 
     /// The catalog with all that earlier leaders have acknowledged. That takes one read barrier in each term.
@@ -75,11 +75,8 @@ impl Logs {
             && !coordinator.has_clock.swap(true, Ordering::Relaxed)
         {
             let backend = Arc::downgrade(&self.backend);
-            runtime.spawn(clock::run(
-                backend,
-                coordinator.opened.subscribe(),
-                self.backend.watch_state(),
-            ));
+            let opened = coordinator.opened.subscribe();
+            runtime.spawn(clock::run(backend, opened, self.backend.watch_state()));
         }
     }
 }

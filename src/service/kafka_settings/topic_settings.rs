@@ -31,7 +31,7 @@ const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
 
 /// What the server's flags say about topics.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct TopicDefaults {
     pub(crate) n_partitions: i32,
     /// Whether a topic is created when a client that may produce asks for it.
@@ -447,15 +447,7 @@ impl CopiedSettings {
 impl TopicSettings {
     /// The table for a server whose flags and nodes aren't known yet. It rejects only what every server would.
     pub(crate) fn of_any_server() -> TopicSettings {
-        let defaults = TopicDefaults {
-            compresses_fetches: false,
-            n_partitions: 1,
-            auto_create: false,
-            settings: LogSettings::default(),
-            syncs_appends: true,
-            ignores_durability: false,
-            max_timestamp_ahead: None,
-        };
+        let defaults = TopicDefaults { n_partitions: 1, syncs_appends: true, ..Default::default() };
         TopicSettings {
             defaults,
             n_voters: usize::MAX,

@@ -13,29 +13,19 @@ use crate::log::{
     Catalog, LogEntry, LogError, LogId, LogName, Offset, Outcomes, PendingCursor, ProducerEpoch,
     TransactionChange, TransactionError, TransactionOutcome,
 };
-use crate::service::{Backend, LogRef, LogTable, Logs, ServiceError};
+use crate::service::{LogRef, LogTable, Logs, ServiceError};
 use crate::telemetry::TransactionEnd;
 
 /// The lock of one transactional id, on the server that led when it was taken.
 pub(crate) struct IdLock {
-    logs: Logs,
-    id: String,
-    connections: OwnedMutexGuard<Connections>,
-    term: u64,
-    catalog: Arc<Catalog>,
+    pub(super) logs: Logs,
+    pub(super) id: String,
+    pub(super) connections: OwnedMutexGuard<Connections>,
+    pub(super) term: u64,
+    pub(super) catalog: Arc<Catalog>,
 }
 
 impl IdLock {
-    pub(super) fn new(
-        backend: Arc<dyn Backend>,
-        id: String,
-        connections: OwnedMutexGuard<Connections>,
-        term: u64,
-        catalog: Arc<Catalog>,
-    ) -> IdLock {
-        IdLock { logs: Logs { backend }, id, connections, term, catalog }
-    }
-
     /// The term in which this server led when the lock was taken. A change fails in any other term.
     pub(crate) const fn term(&self) -> u64 {
         self.term

@@ -65,11 +65,8 @@ impl Future for PendingAppend {
     type Output = Result<Appended, ServiceError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        let result = ready!(Pin::new(&mut self.0).poll(context));
-        Poll::Ready(
-            result
-                .unwrap_or_else(|_| Err(ServiceError::answer_lost()))
-                .map(|receipt| receipt.appended),
-        )
+        let sent = ready!(Pin::new(&mut self.0).poll(context));
+        let result = sent.unwrap_or_else(|_| Err(ServiceError::answer_lost()));
+        Poll::Ready(result.map(|receipt| receipt.appended))
     }
 }

@@ -96,7 +96,7 @@ fn write_until_closed(
             }
         }
 
-        let mut results = write(file, &ballast, is_durable, &changes).into_iter();
+        let mut results = write(&ballast, is_durable, &changes).into_iter();
         // This comes before the results, so that no transaction is open without the ballast.
         ballast.fill();
         for (n_changes, sender) in callers {
@@ -111,12 +111,7 @@ fn write_until_closed(
     }
 }
 
-fn write(
-    file: &CatalogFile,
-    ballast: &CatalogBallast,
-    is_durable: &AtomicBool,
-    changes: &[Change],
-) -> Vec<Changed> {
+fn write(ballast: &CatalogBallast, is_durable: &AtomicBool, changes: &[Change]) -> Vec<Changed> {
     if changes.is_empty() {
         return Vec::new();
     }
@@ -128,7 +123,7 @@ fn write(
     written.unwrap_or_else(|error| {
         is_durable.store(false, Ordering::Release);
         // The file may have the changes all the same.
-        let _ = file.load();
+        let _ = ballast.file.load();
         vec![Err(error); changes.len()]
     })
 }
@@ -196,13 +191,10 @@ impl CatalogBallast {
 
     /// Restores the ballast, or grows it with the catalog. Does no I/O if it is complete.
     pub(super) fn fill(&mut self) {
-        let Some(catalog) = self
-            .file
-            .cached()
-            .filter(|it| it.n_transactional_ids() > 0 || it.evicts() || !it.access().is_empty())
-        else {
+        let Some(catalog) = self.file.cached() else { return };
+        if catalog.n_transactional_ids() == 0 && !catalog.evicts() && catalog.access().is_empty() {
             return;
-        };
+        }
         let n_bytes = Ballast::bytes_for(&catalog);
         if n_bytes > self.n_bytes {
             *self = CatalogBallast { n_bytes, ..CatalogBallast::of(Arc::clone(&self.file)) };

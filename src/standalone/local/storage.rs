@@ -9,11 +9,9 @@ use super::group::GroupWriter;
 use super::open_log::OpenLog;
 use super::pool::Pool;
 use crate::log::LogError;
-use crate::service::ServiceError;
 use crate::service::appends::queue::{LocalLogConfig, QueueBudget};
-use crate::service::disk::{DiskLevel, TemporaryBytes};
 use crate::service::health::DiskWaits;
-use crate::service::periodic::Background;
+use crate::service::{Background, DiskLevel, ServiceError, TemporaryBytes};
 
 #[derive(Debug)]
 pub(crate) struct Storage {

@@ -181,18 +181,9 @@ impl From<v1::Cursor> for CursorStatus {
     fn from(cursor: v1::Cursor) -> CursorStatus {
         let v1::Cursor { name, offset, note, updated_us, hold, lag, group, foreign } = cursor;
         let offset = Offset(offset);
-        CursorStatus {
-            cursor: Cursor {
-                name,
-                offset,
-                note,
-                updated_us,
-                hold,
-                is_group: group,
-                is_foreign: foreign,
-            },
-            lag,
-        }
+        let cursor =
+            Cursor { name, offset, note, updated_us, hold, is_group: group, is_foreign: foreign };
+        CursorStatus { cursor, lag }
     }
 }
 
