@@ -6,7 +6,7 @@
 //! ```text
 //! node         a node's start
 //! logs/        the logs for clients
-//! peer_port, peers_server                  the RPCs for other nodes
+//! peers_server the RPCs for other nodes
 //! health/      gossip, status, readiness, events, metrics
 //! bootstrap/   bootstrapping or joining a cluster, promotion to a voter, offline recovery
 //! requests/    forwarding to the leader, the read index

@@ -14,7 +14,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
 use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::peer::{Peer, to_members, to_peers};
-use crate::cluster::runtime::directory::random_id;
+use crate::cluster::runtime::machine::random_id;
 use crate::log::{LogError, Offset};
 use crate::service::ProgressNote;
 use crate::wire::peers::{self, NodeInfo, PromiseRequest, Role};

@@ -10,8 +10,7 @@ use std::path::Path;
 
 use crate::cluster::peers::peer::Peer;
 use crate::cluster::raft::{list_of_one, read_list};
-use crate::cluster::runtime::directory::random_id;
-use crate::cluster::runtime::machine::files;
+use crate::cluster::runtime::machine::{files, random_id};
 use crate::log::node::replica::{Replica, ReplicaConfig};
 use crate::log::node::wal::{Boundary, EntryId, MemberLog, Seat};
 use crate::log::{CatalogReader, LogError, Offset};
@@ -165,8 +164,6 @@ pub(in crate::cluster) fn beginning(
     let members = list_of_one(node, Peer { name: name.to_owned(), address: String::new() });
     let entry = EntryId { index: 0, term: 0 };
     let membership = Some((entry, members));
-    Ok((
-        (node, cluster),
-        Boundary { last: Some(entry), next_offset: first, membership, floor: first },
-    ))
+    let boundary = Boundary { last: Some(entry), next_offset: first, membership, floor: first };
+    Ok(((node, cluster), boundary))
 }

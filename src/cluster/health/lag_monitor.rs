@@ -52,7 +52,7 @@ pub(crate) async fn watch(member: Member) {
         let before = positions.clone();
         // The task fails only if it panics. Then the last measurement stays.
         if let Ok((lags, now)) = spawn_blocking(move || measure(&measured, &before)).await {
-            member.lags.set(lags);
+            *member.lags.lock() = lags;
             positions = now;
         }
         sleep(INTERVAL).await;

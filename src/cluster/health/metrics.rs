@@ -34,13 +34,12 @@ fn n_diverged(member: &Member) -> u64 {
 fn raft_metrics(member: &Member, started: Instant) -> RaftFigures {
     let status = member.consensus.status();
     let is_leader = status.leader == Some(member.id());
+    let lag_of = |id: u64| member.lags.lock().get(&id).copied();
     let peer = |other: &peers::Member| PeerFigures {
         name: other.name.clone(),
         // A peer that never responded counts as silent since this node started.
         last_contact: member.links.peer_table.silence(other.id).unwrap_or(started.elapsed()),
-        lag: member
-            .lags
-            .get(other.id)
+        lag: lag_of(other.id)
             .filter(|_| is_leader)
             .map(|lag| LagFigures { n_records: lag.n_records, store_bytes: lag.store_bytes }),
         // The alert for this one advises an empty directory, which would lose a diverged node's records.

@@ -35,10 +35,6 @@ pub(crate) struct Health {
 }
 
 impl Health {
-    pub(crate) fn unavailable(reason: ServiceError) -> Health {
-        Health { rejection: Some(reason.clone()), unready: Some(reason), n_leader_changes: 0 }
-    }
-
     /// The part whose change wakes subscribers. The numbers in a message change all the time.
     fn kind(&self) -> [Option<(&StableCode, &str)>; 2] {
         [&self.rejection, &self.unready]

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use super::diagnosis::Diagnosis;
-use crate::cluster::member::local_member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::raft::RaftStatus;
+use crate::cluster::runtime::machine::now_us;
 use crate::log::Offset;
 use crate::service::{ClusterInfo, ServerInfo, ServerRole};
-use crate::wire::peers::{self, NodeInfo};
+use crate::wire::peers::NodeInfo;
 
 /// Describes the cluster of this node.
 pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
@@ -32,40 +32,33 @@ pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
         let (info, silence) = diagnosis.last_report(other.id);
         let clock_ms = silence.map(|silence| clock_ms(&info, silence, &me));
         let problem = diagnosis.of_node(other, clock_ms);
-        let mut info = server_info(other, role, &info);
         // A node that has been down since this one started has sent no gossip.
-        if let Some(peer) = state.peer_table.get(other.id).filter(|_| info.version.is_empty()) {
-            info.version = peer.release.version;
-        }
+        let version = match state.peer_table.get(other.id) {
+            Some(peer) if info.version.is_empty() => peer.release.version,
+            _ => info.version.clone(),
+        };
         cluster.servers.push(ServerInfo {
+            id: other.id,
+            name: other.name.clone(),
+            role,
+            http_address: text(&info.http_address),
+            grpc_address: text(&info.grpc_address),
+            external_grpc_address: text(&info.external_grpc_address),
+            peer_address: text(&info.peer_address).unwrap_or_else(|| other.address.clone()),
+            version,
+            next_offset: Offset(info.next_offset),
+            disk_percent: info.disk_used_percent.and_then(|percent| u8::try_from(percent).ok()),
             silence,
             lag_records,
             lag_ms,
             clock_ms,
             problem,
-            ..info
         });
     }
 
     cluster.servers.sort_by(|one, other| one.name.cmp(&other.name));
     cluster.problems = diagnosis.of_cluster();
     cluster
-}
-
-fn server_info(member: &peers::Member, role: ServerRole, info: &NodeInfo) -> ServerInfo {
-    ServerInfo {
-        id: member.id,
-        name: member.name.clone(),
-        role,
-        http_address: text(&info.http_address),
-        grpc_address: text(&info.grpc_address),
-        external_grpc_address: text(&info.external_grpc_address),
-        peer_address: text(&info.peer_address).unwrap_or_else(|| member.address.clone()),
-        version: info.version.clone(),
-        next_offset: Offset(info.next_offset),
-        disk_percent: info.disk_used_percent.and_then(|percent| u8::try_from(percent).ok()),
-        ..ServerInfo::default()
-    }
 }
 
 fn text(text: &str) -> Option<String> {
@@ -86,7 +79,7 @@ fn lag(
     state: &NodeState,
     me: &NodeInfo,
 ) -> (Option<u64>, Option<u64>) {
-    let measured = state.member().and_then(|member| member.lags.get(id));
+    let measured = state.member().and_then(|member| member.lags.lock().get(&id).copied());
     let n_appended = |info: &NodeInfo| info.n_appended.unwrap_or(info.next_offset);
     let end = |id: u64| match id == me.id {
         true => Some(n_appended(me)),
@@ -97,7 +90,7 @@ fn lag(
     let n_records = matched.or_else(gossiped);
     let age_ms = match n_records {
         Some(0) => Some(0),
-        _ => measured.and_then(local_member::age_ms),
+        _ => measured.and_then(|lag| Some(now_us().saturating_sub(lag.oldest_us?) / 1000)),
     };
     (n_records, age_ms)
 }

@@ -63,7 +63,9 @@ impl ClusterBackend {
         let router =
             Mutex::new(Some(member.consensus.spawn(Router::new(member.clone()).run(waiting))));
 
-        let health = watch::Sender::new(Health::unavailable(no_leader()));
+        let unready = Some(no_leader());
+        let health = Health { rejection: unready.clone(), unready, n_leader_changes: 0 };
+        let health = watch::Sender::new(health);
         let broker_state = watch::Sender::new(broker_monitor::current(&state, &member));
         let tasks = [
             tokio::spawn(broker_monitor::run(
@@ -92,7 +94,6 @@ impl ClusterBackend {
         }
 
         let read_index = ReadIndex::new(member.clone());
-        let threads = Background::default();
         ClusterBackend {
             state,
             member,
@@ -106,7 +107,7 @@ impl ClusterBackend {
             read_index,
             router,
             tasks,
-            threads,
+            threads: Background::default(),
         }
     }
 

@@ -42,11 +42,10 @@ impl NodeLogs {
         meter: Meter,
         bucket: Option<Arc<ServedBucket>>,
     ) -> NodeLogs {
-        let runtime = Handle::current();
         NodeLogs {
             member,
             health,
-            runtime,
+            runtime: Handle::current(),
             bucket,
             backlogs: Backlogs::default(),
             default_meter: meter,

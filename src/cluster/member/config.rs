@@ -69,14 +69,13 @@ const MIN_COMPRESSED_BYTES: usize = 16 << 10;
 impl NodeLimits {
     pub(crate) const fn of(config: &LocalLogSetConfig, wal_bytes: Option<u64>) -> NodeLimits {
         let LocalLogSetConfig { max_logs, max_open_logs, hold_bytes, dedup_bytes, .. } = *config;
-        let min_compressed_bytes = MIN_COMPRESSED_BYTES;
         NodeLimits {
             wal_bytes,
             max_logs,
             max_open_logs,
             hold_bytes,
             dedup_bytes,
-            min_compressed_bytes,
+            min_compressed_bytes: MIN_COMPRESSED_BYTES,
             compatible_with: config.compatible_with,
             has_stored_access: false,
         }

@@ -139,12 +139,11 @@ impl DiskState {
         let Some((marks, usage)) = self.level.watermarks.zip(self.level.usage) else {
             return Ok(());
         };
-        let spare = |usage: Usage| match claimant {
-            Claimant::Leader => usage.available.saturating_sub(marks.headroom(usage) / 2),
-            Claimant::Follower | Claimant::Snapshot => {
-                usage.available.saturating_sub(marks.headroom(usage) / 4)
-            }
+        let divisor = match claimant {
+            Claimant::Leader => 2,
+            Claimant::Follower | Claimant::Snapshot => 4,
         };
+        let spare = |usage: Usage| usage.available.saturating_sub(marks.headroom(usage) / divisor);
         let needed = space + self.pending + self.written + self.temporary;
         let has_inodes = self.level.inodes.is_none_or(|inodes| match claimant {
             Claimant::Snapshot => needed.n_inodes <= inodes.available,

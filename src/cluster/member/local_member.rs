@@ -19,7 +19,7 @@ use crate::cluster::peers::peer_table::GOSSIP_MAX_AGE;
 use crate::cluster::raft::{
     COMMIT_TIMEOUT, ChangeError, ChangeLock, Changed, Consensus, Links, RaftStatus,
 };
-use crate::cluster::runtime::machine::{now_us, spawn_blocking};
+use crate::cluster::runtime::machine::spawn_blocking;
 use crate::locks::Mutex;
 use crate::log::node::replica::Replica;
 use crate::log::node::wal::Lag;
@@ -50,7 +50,8 @@ pub(crate) struct Member {
     pub(crate) sequencer: Sequencer,
     pub(crate) receiving: Arc<Receiving>,
     pub(crate) disk: Arc<Disk>,
-    pub(crate) lags: Arc<Lags>,
+    /// The replication lag of each peer by its ID, as it was last measured.
+    pub(crate) lags: Arc<Mutex<BTreeMap<u64, Lag>>>,
 }
 
 impl Member {
@@ -278,27 +279,6 @@ impl Member {
             )
         })
     }
-}
-
-// The replication lag of each peer, as it was last measured.
-
-/// The last results, by node ID.
-#[derive(Debug, Default)]
-pub(crate) struct Lags(Mutex<BTreeMap<u64, Lag>>);
-
-impl Lags {
-    pub(crate) fn get(&self, id: u64) -> Option<Lag> {
-        self.0.lock().get(&id).copied()
-    }
-
-    pub(crate) fn set(&self, lags: BTreeMap<u64, Lag>) {
-        *self.0.lock() = lags;
-    }
-}
-
-/// The age of the oldest record that a node lacks, in milliseconds.
-pub(crate) fn age_ms(lag: Lag) -> Option<u64> {
-    Some(now_us().saturating_sub(lag.oldest_us?) / 1000)
 }
 
 #[cfg(test)]

@@ -22,8 +22,7 @@ use crate::cluster::peers::peer::to_members;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::peers::protocol::PROTOCOLS;
 use crate::cluster::raft::{Consensus, Links, RaftStatus, read_list};
-use crate::cluster::runtime::directory::random_id;
-use crate::cluster::runtime::machine::{files, now_us, resolve, spawn_blocking};
+use crate::cluster::runtime::machine::{files, now_us, random_id, resolve, spawn_blocking};
 use crate::cluster::runtime::thread::TaskThread;
 use crate::locks;
 use crate::log::LogError;
@@ -106,12 +105,8 @@ impl NodeState {
 
     fn replica_config(&self) -> ReplicaConfig {
         let disk_share = || {
-            let disk = self
-                .config
-                .dir
-                .ancestors()
-                .chain([".".as_ref()])
-                .find_map(|dir| DiskUse::measure(dir).ok());
+            let mut dirs = self.config.dir.ancestors().chain([".".as_ref()]);
+            let disk = dirs.find_map(|dir| DiskUse::measure(dir).ok());
             disk.map(|disk| disk.size_bytes / 20).filter(|share| *share > 0)
         };
         let default = || disk_share().unwrap_or(u64::MAX).min(DEFAULT_WAL_BYTES);
@@ -141,12 +136,11 @@ impl NodeState {
     /// Initializes the directory for a new member of `cluster`, durably. Idempotent for the same cluster.
     pub(crate) async fn create_member(&self, cluster: u64) -> Result<&Member, LogError> {
         let _deciding = self.deciding.lock().await;
+        let dir = self.config.dir.clone();
         if let Some(member) = self.member() {
-            let dir = self.config.dir.clone();
             let is_same = member.links.cluster == cluster;
             return if is_same { Ok(member) } else { Err(LogError::ClusterMember { dir }) };
         }
-        let dir = self.config.dir.clone();
         let config = self.replica_config();
         let id = random_id(&dir)?;
         let files = files();

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::fencing::{FenceReason, FencingState, Incarnation};
 use super::leader_causes::LeaderCauses;
-use super::protocol::{INCOMPATIBLE, PROTOCOLS, is_compatible, reported_protocol};
+use super::protocol::{INCOMPATIBLE, PROTOCOLS, is_compatible};
 use crate::cluster::runtime::machine::files;
 use crate::locks::Mutex;
 use crate::log;
@@ -137,9 +137,10 @@ impl PeerTable {
         PeerTable { compatible_with, ..PeerTable::default() }
     }
 
-    /// The highest protocol that this node reports to its peers, and uses itself.
+    /// The highest protocol that this node reports to its peers, and uses itself. A node that has to stay compatible
+    /// with an older release reports that release's, so the rule for mixed clusters keeps all newer features off.
     pub(crate) fn own_protocol(&self) -> u32 {
-        reported_protocol(self.compatible_with)
+        self.compatible_with.unwrap_or(log::Release::CURRENT).protocol()
     }
 
     /// Records a peer's gossip. Fences the peer if its incarnation is stale, and adopts the fences that it reports.

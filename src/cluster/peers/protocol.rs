@@ -9,12 +9,6 @@ use crate::log::Release;
 pub(crate) const PROTOCOLS: RangeInclusive<u32> =
     Release::OLDER[0].protocol()..=Release::CURRENT.protocol();
 
-/// The highest version that a node reports. A node that has to stay compatible with an older release reports that
-/// release's version, so the rule for mixed clusters keeps all newer features off.
-pub(crate) fn reported_protocol(compatible_with: Option<Release>) -> u32 {
-    compatible_with.unwrap_or(Release::CURRENT).protocol()
-}
-
 /// Why two nodes without a common protocol version reject each other.
 pub(crate) const INCOMPATIBLE: &str = "its proglog and the one here have no peer protocol in common: if a node has \
     --compatible-with 0.1.7 or older, restart it without that flag; if a node is older than 0.1.9, stop all nodes, \

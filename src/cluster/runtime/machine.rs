@@ -1,11 +1,10 @@
-//! A node's access to its machine: files, the clock, blocking threads and sockets. A simulation can replace them.
+//! A node's access to its machine: files, the clock, random IDs, threads and sockets. A simulation can replace them.
 
-use std::future::Future;
 use std::io;
 use std::iter::{from_fn, once};
+use std::path::Path;
 use std::sync::Arc;
 use std::thread;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
@@ -16,7 +15,9 @@ use tower::Service;
 
 #[cfg(feature = "simulation")]
 use super::simulated_machine;
+use crate::log::LogError;
 use crate::log::fs::{FileSystem, OsFileSystem};
+pub(crate) use crate::text::time::now_us;
 
 /// The files of this machine.
 pub(crate) fn files() -> Arc<dyn FileSystem> {
@@ -27,10 +28,15 @@ pub(crate) fn files() -> Arc<dyn FileSystem> {
     Arc::new(OsFileSystem)
 }
 
-/// This node's wall clock, in Unix microseconds.
-pub(crate) fn now_us() -> u64 {
-    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(elapsed.as_micros()).unwrap_or(u64::MAX)
+/// Generates a node, cluster or incarnation ID. It is never 0.
+pub(crate) fn random_id(dir: &Path) -> Result<u64, LogError> {
+    loop {
+        let drawn = getrandom::u64();
+        let id = drawn.map_err(|error| LogError::io("generate an ID for", dir, error.into()))?;
+        if id != 0 {
+            return Ok(id);
+        }
+    }
 }
 
 /// Runs disk I/O on the runtime's blocking pool. It continues if the handle is dropped.

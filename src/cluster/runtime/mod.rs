@@ -2,9 +2,7 @@
 //!
 //! - `machine`, `simulated_machine`: the real ones, and the simulated ones
 //! - `thread`: the Raft thread
-//! - `directory`: random IDs
 
-pub(super) mod directory;
 pub(super) mod machine;
 #[cfg(feature = "simulation")]
 pub(super) mod simulated_machine;

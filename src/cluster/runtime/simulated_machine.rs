@@ -3,7 +3,6 @@
 
 use std::cell::RefCell;
 use std::collections::HashMap;
-use std::fmt;
 use std::io;
 use std::iter::{from_fn, once};
 use std::sync::Arc;
@@ -32,12 +31,6 @@ pub struct Machine {
     pub files: Arc<dyn FileSystem>,
     /// The latency of the next disk operation.
     pub wait: Arc<dyn Fn() -> Duration + Send + Sync>,
-}
-
-impl fmt::Debug for Machine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Machine").finish_non_exhaustive()
-    }
 }
 
 /// The machine of the runtime that runs now, if it is a simulated one.
