@@ -8,7 +8,6 @@
 //! - `plan`, `transfer`: what both settle with the server, and how they send records
 //! - `newer`, `placement`: a topic that was created again, and where its records go
 //! - `doubles`: the records that an earlier restore has put into such a topic
-//! - `uncopied`: the live records that a deletion would lose
 //! - `server`, `directory`, `options`: what the caller supplies
 
 mod directory;
@@ -24,11 +23,10 @@ mod server;
 #[cfg(test)]
 mod tests;
 mod transfer;
-mod uncopied;
 
 pub(crate) use self::directory::{SourceDir, restored};
 pub(crate) use self::error::RestoreError;
-pub(crate) use self::free_names::Restore;
+pub(crate) use self::free_names::{Restore, Uncopied};
 pub(crate) use self::newer::{Newer, NewerTopic};
 pub(crate) use self::options::Options;
 pub(crate) use self::placement::{Placement, is_of};
@@ -36,4 +34,3 @@ pub(crate) use self::plan::{LeftOut, RestorePlan};
 pub(crate) use self::replace::{MissingSchema, ReplacedTopic, Replacement};
 pub(crate) use self::server::Server;
 pub(crate) use self::transfer::Sent;
-pub(crate) use self::uncopied::Uncopied;

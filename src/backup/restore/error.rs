@@ -8,8 +8,7 @@ use thiserror::Error;
 
 use crate::client::ClientError;
 use crate::decoding::DEFAULT_TOPIC;
-use crate::error::ErrorClass;
-use crate::error::StableCode;
+use crate::error::{ErrorClass, StableCode};
 use crate::log::{CatalogError, LogError, LogName, Offset};
 use crate::records::partitioner::Partitioner;
 use crate::text::time::exact_duration;

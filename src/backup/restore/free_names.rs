@@ -1,17 +1,18 @@
-//! Restores topics whose names are free.
+//! Restores topics whose names are free, and finds the records that deleting a live topic to free its name would lose.
 
 use super::directory::{SourceDir, restored};
+use super::doubles::Doubles;
 use super::error::RestoreError;
 use super::newer::Newer;
 use super::options::Options;
+use super::placement::is_of;
 use super::plan::{LeftOut, RestorePlan};
 use super::server::Server;
-use super::transfer::{Sent, Transfer};
-use super::uncopied::Uncopied;
+use super::transfer::{Destination, Sent, Transfer};
 use crate::backup::observer::Observer;
 use crate::log::copies::restore::RestoredLog;
 use crate::log::copies::restore::source::SourceLog;
-use crate::log::{Cursor, Offset};
+use crate::log::{Cursor, LogEntry, LogName, LogSummary, Offset};
 
 /// A restore that the server has checked.
 pub(crate) struct Restore<'a> {
@@ -20,6 +21,13 @@ pub(crate) struct Restore<'a> {
     pub(crate) sources: Vec<SourceLog>,
     newer: Option<Newer<'a>>,
     pub(crate) left_out: Vec<LeftOut>,
+}
+
+/// The live records that no copy has.
+#[derive(Default)]
+pub(crate) struct Uncopied {
+    pub(crate) logs: Vec<String>,
+    pub(crate) n_offsets: u64,
 }
 
 impl<'a> Restore<'a> {
@@ -46,12 +54,46 @@ impl<'a> Restore<'a> {
         let logs = restored(&self.sources);
         let n_bytes = self.sources.iter().map(|log| log.stored_bytes).sum::<u64>();
         self.plan.check_room(&logs, n_bytes + self.newer.map_or(0, Newer::stored_bytes))?;
-        Transfer::begin(&mut self.plan, logs)?.finish(
-            self.backup,
-            &self.sources,
-            self.newer,
-            observer,
-        )
+        let mut transfer = Transfer::begin(&mut self.plan, logs)?;
+
+        let widths = self.sources.iter().map(|log| log.end.since(log.offsets().start));
+        observer.begin_progress(widths.sum());
+        let delivered = self.deliver_all(&mut transfer, observer);
+        observer.end_progress();
+
+        if let Destination::Server(server) = transfer.destination {
+            delivered.map_err(|cause| RestoreError::Unfinished { cause: Box::new(cause) })?;
+            let logs = Vec::from_iter(transfer.logs.iter().map(|sent| sent.log.clone()));
+            let published = server.publish_restore(&logs).map_err(RestoreError::Step);
+            published.map_err(|cause| RestoreError::Unpublished { cause: Box::new(cause) })?;
+        } else {
+            delivered?;
+        }
+        Ok(transfer.logs)
+    }
+
+    fn deliver_all(
+        &self,
+        transfer: &mut Transfer<'_>,
+        observer: &dyn Observer,
+    ) -> Result<(), RestoreError> {
+        let destination = transfer.destination;
+        for (source, sent) in self.sources.iter().zip(&mut transfer.logs) {
+            destination.deliver_log(self.backup, source, transfer.server_limit, sent, observer)?;
+        }
+        let Some(Newer { dir, topics }) = self.newer else { return Ok(()) };
+        for topic in topics {
+            let logs = self.sources.iter().zip(&mut transfer.logs);
+            let logs = logs.filter(|(source, _)| is_of(&topic.placement.router.topic, source));
+            let (old, logs): (Vec<_>, Vec<_>) =
+                logs.map(|(source, sent)| (source.clone(), sent)).unzip();
+            let mut doubles = Doubles::default();
+            destination.append_newer(dir, topic, logs, &mut |partition, record| {
+                doubles.admit(self.backup, &old, partition, record)?;
+                topic.placement.place(partition, record.key)
+            })?;
+        }
+        Ok(())
     }
 
     /// After a dry run: what deleting the topics that have these names would lose.
@@ -60,7 +102,22 @@ impl<'a> Restore<'a> {
         if let Some(Newer { dir, topics }) = self.newer {
             copies.extend(topics.iter().flat_map(|topic| &topic.logs).map(|log| (dir, log)));
         }
-        Uncopied::find(self.plan.server, self.plan.existing_topics(), &copies)
+
+        let server = self.plan.server;
+        let mut uncopied = Uncopied::default();
+        for topic in self.plan.existing_topics() {
+            for live in server.describe_topic(&LogName::new(topic)?)?.logs {
+                let own = copies.iter().filter(|(_, copy)| copy.entry.name == live.name);
+                let copied_to = own.map(|(dir, copy)| copied_to(server, &live, *dir, copy)).max();
+                let start = live.lowest.max(copied_to.unwrap_or_default());
+                let n_offsets = live.gaps.n_records(start..live.append_offset);
+                if n_offsets > 0 {
+                    uncopied.n_offsets += n_offsets;
+                    uncopied.logs.push(live.name.to_string());
+                }
+            }
+        }
+        Ok(uncopied)
     }
 }
 
@@ -71,4 +128,27 @@ fn raise_to_start(log: &mut RestoredLog) {
         Cursor { offset: cursor.offset.max(lowest), ..cursor.clone() }
     };
     log.entry = log.entry.with_cursors(log.entry.cursors().map(raised));
+}
+
+/// The offset up to which a restore of this copy has the live log's records; 0 if it is the copy of another log.
+fn copied_to(
+    server: &dyn Server,
+    live: &LogSummary,
+    dir: SourceDir<'_>,
+    copy: &SourceLog,
+) -> Offset {
+    // A transaction that is open in the copy counts as aborted, although it may have committed since.
+    let end = copy.entry.numbers.stable_limit().map_or(copy.end, |open| open.min(copy.end));
+    if copy.entry.id == live.id {
+        return end;
+    }
+    // A topic that was restored from this copy has another id, but the same records.
+    let frames = [
+        server.frames(&LogEntry::new(live.name.clone(), live.id, live.settings), end..end).ok(),
+        dir.read(|dir| dir.read(&copy.entry)?.frames(end..end)).ok(),
+    ];
+    match frames.map(|frames| frames?.previous_tag) {
+        [Some(of_live), Some(of_copy)] if of_live == of_copy => end,
+        _ => Offset(0),
+    }
 }

@@ -28,7 +28,7 @@ pub(crate) type LeftOut = (LogName, Range<Offset>);
 
 pub(crate) struct RestorePlan<'a> {
     pub(super) server: &'a dyn Server,
-    options: &'a Options,
+    pub(super) options: &'a Options,
     /// The server's response to the first check.
     pub(super) checked: CheckRestoreResponse,
     /// Whether the server has found records beyond its retention, and the user accepts their loss.
@@ -69,11 +69,6 @@ impl<'a> RestorePlan<'a> {
     /// The server's own size limit.
     pub(super) const fn server_limit(&self) -> Option<u64> {
         self.checked.retain_bytes
-    }
-
-    /// What a dry run has to know of the server. `None` in a real run.
-    pub(super) fn of_dry_run(&self) -> Option<&CheckRestoreResponse> {
-        self.options.is_dry_run.then_some(&self.checked)
     }
 
     /// Stages the logs, and gives them their new ids. Returns the server's own size limit.

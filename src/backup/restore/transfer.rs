@@ -1,12 +1,10 @@
-//! Sends the records of a restore, and publishes its topics. A dry run verifies them as the server would instead.
+//! Sends the records of a restore. A dry run verifies them as the server would instead.
 
 use std::ops::Range;
 
 use super::directory::SourceDir;
-use super::doubles::Doubles;
 use super::error::RestoreError;
-use super::newer::{Newer, NewerTopic};
-use super::placement::is_of;
+use super::newer::NewerTopic;
 use super::plan::RestorePlan;
 use super::server::Server;
 use crate::backup::observer::Observer;
@@ -47,65 +45,15 @@ impl<'a> Transfer<'a> {
         plan: &mut RestorePlan<'a>,
         mut logs: Vec<RestoredLog>,
     ) -> Result<Transfer<'a>, RestoreError> {
-        let (destination, server_limit) = match plan.of_dry_run() {
-            Some(checked) => {
-                let max_record_bytes = checked.max_record_bytes;
-                (Destination::DryRun { max_record_bytes }, checked.retain_bytes)
-            }
-            None => (Destination::Server(plan.server), plan.begin(&mut logs)?),
+        let (destination, server_limit) = if plan.options.is_dry_run {
+            let max_record_bytes = plan.checked.max_record_bytes;
+            (Destination::DryRun { max_record_bytes }, plan.server_limit())
+        } else {
+            (Destination::Server(plan.server), plan.begin(&mut logs)?)
         };
         let unsent =
             |log| Sent { log, tally: Tally::default(), n_newer: 0, extent: Extent::default() };
         Ok(Transfer { destination, server_limit, logs: logs.into_iter().map(unsent).collect() })
-    }
-
-    /// Delivers all records, and publishes the topics.
-    pub(super) fn finish(
-        mut self,
-        backup: SourceDir<'_>,
-        sources: &[SourceLog],
-        newer: Option<Newer<'_>>,
-        observer: &dyn Observer,
-    ) -> Result<Vec<Sent>, RestoreError> {
-        observer.begin_progress(sources.iter().map(|log| log.end.since(log.offsets().start)).sum());
-        let delivered = self.deliver_all(backup, sources, newer, observer);
-        observer.end_progress();
-        if let Destination::Server(server) = self.destination {
-            delivered.map_err(|cause| RestoreError::Unfinished { cause: Box::new(cause) })?;
-            let logs = Vec::from_iter(self.logs.iter().map(|sent| sent.log.clone()));
-            let published = server.publish_restore(&logs).map_err(RestoreError::Step);
-            published.map_err(|cause| RestoreError::Unpublished { cause: Box::new(cause) })?;
-        } else {
-            delivered?;
-        }
-        Ok(self.logs)
-    }
-
-    fn deliver_all(
-        &mut self,
-        backup: SourceDir<'_>,
-        sources: &[SourceLog],
-        newer: Option<Newer<'_>>,
-        observer: &dyn Observer,
-    ) -> Result<(), RestoreError> {
-        let destination = self.destination;
-        for (source, sent) in sources.iter().zip(&mut self.logs) {
-            destination.deliver_log(backup, source, self.server_limit, sent, observer)?;
-        }
-        if let Some(Newer { dir, topics }) = newer {
-            for topic in topics {
-                let logs = sources.iter().zip(&mut self.logs);
-                let logs = logs.filter(|(source, _)| is_of(&topic.placement.router.topic, source));
-                let (old, logs): (Vec<_>, Vec<_>) =
-                    logs.map(|(source, sent)| (source.clone(), sent)).unzip();
-                let mut doubles = Doubles::default();
-                destination.append_newer(dir, topic, logs, &mut |partition, record| {
-                    doubles.admit(backup, &old, partition, record)?;
-                    topic.placement.place(partition, record.key)
-                })?;
-            }
-        }
-        Ok(())
     }
 }
 
@@ -201,7 +149,7 @@ impl Destination<'_> {
     }
 
     /// Appends the records of `--append-from` to the `logs` of the restored topic.
-    fn append_newer(
+    pub(super) fn append_newer(
         self,
         dir: SourceDir<'_>,
         topic: &NewerTopic,

@@ -29,7 +29,7 @@ use crate::log::{
     Successor,
 };
 use crate::service::Retention;
-use crate::text::time::now_us;
+use crate::text::time::{micros_ago, now_us};
 
 pub(crate) struct ReplacedTopic<'a> {
     pub(crate) name: LogName,
@@ -225,8 +225,7 @@ impl<'a> ReplacedTopic<'a> {
             if max_bytes.is_some_and(|max| live.stored_bytes() >= max - max / 8) {
                 expired_to = live.found.lowest;
             } else if let Some(age) = max_age {
-                let oldest_us =
-                    now_us().saturating_sub(age.as_micros().try_into().unwrap_or(u64::MAX));
+                let oldest_us = micros_ago(age);
                 expired_to = self.backup.read(|dir| source.end_of_older(dir, oldest_us))?;
             }
             starts.push(expired_to.min(live.found.lowest).max(source.offsets().start));
@@ -264,12 +263,7 @@ impl<'a> ReplacedTopic<'a> {
 
     /// Fails if the swap would hide a loss, since the new logs don't know what the live ones have lost.
     pub(super) fn check_lost_start(&self, accepts_loss: bool) -> Result<(), RestoreError> {
-        let Some(loss) = self.find_lost_start() else { return Ok(()) };
-        if !accepts_loss {
-            return Err(loss);
-        }
-        tracing::warn!("{loss}");
-        Ok(())
+        self.find_lost_start().map_or(Ok(()), |loss| fail_or_warn(loss, accepts_loss))
     }
 
     /// Fails if the live topic has removed delete markers that the backup never got.
@@ -288,12 +282,7 @@ impl<'a> ReplacedTopic<'a> {
         if !is_risky {
             return Ok(());
         }
-        let risk = RestoreError::RemovedMarkers { topic: self.name.clone() };
-        if !accepts_loss {
-            return Err(risk);
-        }
-        tracing::warn!("{risk}");
-        Ok(())
+        fail_or_warn(RestoreError::RemovedMarkers { topic: self.name.clone() }, accepts_loss)
     }
 
     /// Whether a running producer could send a later deletion to another partition than the one that has its key.
@@ -561,6 +550,14 @@ impl<'a> ReplacedTopic<'a> {
     pub(super) fn copied(&self) -> Vec<CopiedLog> {
         self.live.iter().map(LiveLog::copied).collect()
     }
+}
+
+fn fail_or_warn(loss: RestoreError, accepts_loss: bool) -> Result<(), RestoreError> {
+    if !accepts_loss {
+        return Err(loss);
+    }
+    tracing::warn!("{loss}");
+    Ok(())
 }
 
 /// Whether the live topic has removed all offsets of the backup, so that no record tells whether it continues that.
