@@ -13,8 +13,7 @@ use thiserror::Error;
 use self::kafka::KafkaCopyError;
 #[cfg(feature = "program")]
 use crate::client::kafka::KafkaError;
-use crate::error::ErrorClass;
-use crate::error::StableCode;
+use crate::error::{ErrorClass, StableCode};
 use crate::log::{LogError, LogName, Offset};
 use crate::text::words::{counted, offset_range, quoted};
 

@@ -161,11 +161,10 @@ impl Session<'_> {
             return Ok(());
         }
 
+        let backup = self.path.to_owned();
         if let Some(log) = self.own(self.backup.find_partial())? {
             if outcome.failures.is_empty() {
-                outcome
-                    .failures
-                    .push(BackupError::MissingKeys { log, backup: self.path.to_owned() });
+                outcome.failures.push(BackupError::MissingKeys { log, backup });
             }
             return Ok(());
         }
@@ -176,9 +175,7 @@ impl Session<'_> {
         let Some(own) = left_out else { return self.own(self.backup.mark_complete()) };
         if self.own(self.backup.is_incomplete())? {
             let log = own.name.clone();
-            outcome
-                .failures
-                .push(BackupError::LeftUnfinished { log, backup: self.path.to_owned() });
+            outcome.failures.push(BackupError::LeftUnfinished { log, backup });
         }
         Ok(())
     }

@@ -75,6 +75,7 @@ pub(crate) trait Source: Sync {
 }
 
 /// The records of a source's log that a backup copies.
+#[derive(Default)]
 pub(crate) struct SourceBounds {
     /// From the log start offset to the append offset. So they include evicted records and open transactions.
     pub(crate) offsets: Range<Offset>,

@@ -201,11 +201,8 @@ impl Bucket {
 
     /// Fails if a prefix without a root has packs or increments. The sweep of a new backup would delete them.
     pub(crate) async fn check_no_records(&self) -> Result<(), LogError> {
-        let listed = self.list().await?;
-        if !listed
-            .iter()
-            .any(|(key, _)| matches!(key, ObjectKey::Pack { .. } | ObjectKey::Increment(_)))
-        {
+        let has_records = |key| matches!(key, ObjectKey::Pack { .. } | ObjectKey::Increment(_));
+        if !self.list().await?.into_iter().any(|(key, _)| has_records(key)) {
             return Ok(());
         }
         let reason = format!(
@@ -259,20 +256,20 @@ impl Bucket {
     /// The objects whose names have our form, with their sizes.
     pub(super) async fn list(&self) -> Result<Vec<(ObjectKey, u64)>, LogError> {
         let listed = self.send(Method::List, None, self.store.list()).await?;
-        Ok(listed
-            .into_iter()
-            .filter_map(|(name, n_bytes)| Some((ObjectKey::parse(&name)?, n_bytes)))
-            .collect())
+        let parse = |(name, n_bytes): (String, u64)| Some((ObjectKey::parse(&name)?, n_bytes));
+        Ok(listed.into_iter().filter_map(parse).collect())
+    }
+
+    /// The ids of the objects that are named like manifests.
+    pub(super) async fn manifest_ids(&self) -> Result<Vec<ObjectId>, LogError> {
+        let id_of = |(key, _)| if let ObjectKey::Manifest(id) = key { Some(id) } else { None };
+        Ok(self.list().await?.into_iter().filter_map(id_of).collect())
     }
 
     pub(super) async fn delete(&self, keys: &[ObjectKey]) -> Result<(), LogError> {
         for keys in keys.chunks(MAX_DELETED) {
-            self.send(
-                Method::Delete,
-                None,
-                self.store.delete(keys.iter().map(ObjectKey::to_string).collect()),
-            )
-            .await?;
+            let names = keys.iter().map(ObjectKey::to_string).collect();
+            self.send(Method::Delete, None, self.store.delete(names)).await?;
         }
         Ok(())
     }

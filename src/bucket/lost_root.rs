@@ -61,10 +61,8 @@ impl Bucket {
     /// if a cycle is missing on the way back to an earlier cut, since the missing manifest may have been that one.
     async fn find_state(&self, current: Committed) -> Result<Option<ObjectId>, LogError> {
         let mut by_cycle = BTreeMap::<u64, Vec<ObjectId>>::new();
-        for (key, _) in self.list().await? {
-            if let ObjectKey::Manifest(id) = key {
-                by_cycle.entry(id.cycle).or_default().push(id);
-            }
+        for id in self.manifest_ids().await? {
+            by_cycle.entry(id.cycle).or_default().push(id);
         }
         let mut state = current.id;
         for cycle in (1..current.id.cycle).rev() {
@@ -112,9 +110,9 @@ impl Bucket {
         own: &BucketState,
         confirmed: ObjectId,
     ) -> Result<Option<ObjectKey>, LogError> {
-        for (key, _) in self.list().await? {
-            if let ObjectKey::Manifest(id) = key
-                && id.cycle > confirmed.cycle
+        for id in self.manifest_ids().await? {
+            let key = ObjectKey::Manifest(id);
+            if id.cycle > confirmed.cycle
                 && !own.names(id)
                 && !self.get(key, None).await?.starts_with(CHECK_TEXT)
             {

@@ -88,12 +88,9 @@ impl S3 {
         let secrets = [Setting::AccessKeyId, Setting::SecretAccessKey, Setting::Token].map(value);
         let secrets = Vec::from_iter(secrets.into_iter().flatten().map(str::to_owned));
         // The crate panics at a key or a region that can't be sent in a header.
-        if !secrets
-            .iter()
-            .map(|it| &**it)
-            .chain(value(Setting::Region).or(value(Setting::DefaultRegion)))
-            .all(|it| it.bytes().all(|it| it.is_ascii_graphic()))
-        {
+        let region = value(Setting::Region).or(value(Setting::DefaultRegion));
+        let is_visible = |text: &str| text.bytes().all(|byte| byte.is_ascii_graphic());
+        if !secrets.iter().map(String::as_str).chain(region).all(is_visible) {
             return Err(
                 "the bucket's keys and region may only have visible ASCII characters".to_owned()
             );

@@ -45,11 +45,8 @@ async fn first_of_cut(
     chosen: &Committed,
     purpose: Purpose,
 ) -> Result<ObjectId, LogError> {
-    let mut older =
-        Vec::from_iter(bucket.list().await?.into_iter().filter_map(|(key, _)| match key {
-            ObjectKey::Manifest(id) if id.cycle < chosen.id.cycle => Some(id),
-            _ => None,
-        }));
+    let mut older = bucket.manifest_ids().await?;
+    older.retain(|id| id.cycle < chosen.id.cycle);
     older.sort_by_key(|id| Reverse(*id));
 
     let mut first = chosen.id;
@@ -150,7 +147,7 @@ pub(super) fn unfinished(bucket: &Bucket, manifest: ObjectId) -> LogError {
 }
 
 fn none_as_old(root: &Root, at_us: u64) -> LogError {
-    let oldest = root.manifests().map(|manifest| manifest.cut_us).filter(|time| *time > 0).min();
+    let oldest = times(root).first().copied();
     let oldest = oldest
         .map_or_else(String::new, |time| format!(": the oldest is of {}", display_time(time)));
     LogError::BucketRejected {

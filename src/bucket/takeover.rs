@@ -52,11 +52,8 @@ impl Inventory {
                         log.name,
                         bucket.url
                     );
-                    lost.push(LostObject {
-                        key,
-                        is_evicted: pack.info.end <= log.eviction.end,
-                        problem,
-                    });
+                    let is_evicted = pack.info.end <= log.eviction.end;
+                    lost.push(LostObject { key, is_evicted, problem });
                 }
             }
         }

@@ -46,10 +46,8 @@ pub(crate) async fn verify(
     let mut increments = download::increments(bucket, &manifest, None);
     let n_damaged = damage.len();
     for stored in &manifest.increments {
-        note(
-            increments.next().await.map_or(Ok(()), |packs| extend(&mut ends, &packs?)),
-            &mut damage,
-        )?;
+        let extended = increments.next().await.map_or(Ok(()), |packs| extend(&mut ends, &packs?));
+        note(extended, &mut damage)?;
         progress(stored.n_bytes);
     }
 

@@ -61,17 +61,15 @@ impl<'a> KafkaPass<'a> {
             None => KafkaSource { cluster_id: source.cluster_id.clone(), ..KafkaSource::default() },
         };
 
-        let copies = BTreeMap::new();
-        let notes = Notes::default();
         Ok(KafkaPass {
             session,
             workers,
             source,
             follows,
             saved,
-            copies,
+            copies: BTreeMap::new(),
             unfinished: Unfinished::default(),
-            notes,
+            notes: Notes::default(),
             has_finished_once: false,
         })
     }
@@ -81,12 +79,8 @@ impl<'a> KafkaPass<'a> {
         let session = self.session;
         let catalog = session.own(session.backup.catalog())?;
         let offsets = self.copies.values().map(|(name, copy)| (name.clone(), copy.offsets.clone()));
-        Ok(Comparison::read(
-            client,
-            &|name| session.options.selects(name),
-            &catalog,
-            &offsets.collect(),
-        )?)
+        let selects = |name: &LogName| session.options.selects(name);
+        Ok(Comparison::read(client, &selects, &catalog, &offsets.collect())?)
     }
 
     /// Runs a pass. Returns an error only for a failure that concerns all logs. With `--follow`, an outage of Kafka
@@ -270,12 +264,8 @@ impl<'a> KafkaPass<'a> {
         }
 
         if !copied.is_empty() {
-            entries.extend(groups::with_offsets(
-                copied,
-                &self.source.groups,
-                &catalog,
-                &mut self.notes,
-            )?);
+            let reported = &self.source.groups;
+            entries.extend(groups::with_offsets(copied, reported, &catalog, &mut self.notes)?);
         }
         session.update(&entries, None)
     }
@@ -350,9 +340,8 @@ impl<'a> KafkaPass<'a> {
         session.finish_first_copy(catalog, outcome)?;
 
         // The following failures don't keep the backup incomplete, because no flag could leave out their causes.
-        outcome
-            .failures
-            .extend(groups::failure(&self.source.groups).into_iter().chain(listing.bad_name));
+        outcome.failures.extend(groups::failure(&self.source.groups));
+        outcome.failures.extend(listing.bad_name);
         if !session.options.accepts_loss {
             let selects = |topic: &LogName| session.options.selects(topic);
             outcome.failures.extend(groups::unstorable(&self.source.groups, selects));

@@ -190,11 +190,8 @@ impl Transfer<'_> {
                 let before = copy.offsets().start;
                 // Only the last run of a move pays for rewriting a segment.
                 let is_exact = session.options.is_final;
-                session.own(if is_exact {
-                    copy.prune_exactly(start)
-                } else {
-                    copy.prune(start)
-                })?;
+                let pruned = if is_exact { copy.prune_exactly(start) } else { copy.prune(start) };
+                session.own(pruned)?;
                 partition.report.n_pruned += copy.offsets().start.since(before);
             }
             // Compaction removes records from the backup, so it only runs with `--prune`.

@@ -113,11 +113,8 @@ impl BackupPass<'_> {
             if copy.lost_start().is_some() {
                 self.own(copy.accept_lost_start())?;
             }
-            self.warn_of_start(
-                log,
-                &lost,
-                "The source lacks them, too, and --accept-loss accepts that",
-            );
+            let cause = "The source lacks them, too, and --accept-loss accepts that";
+            self.warn_of_start(log, &lost, cause);
             return Ok(None);
         }
         if let Some(offsets) = lost_in_both(copy, bounds) {
@@ -409,13 +406,7 @@ impl BackupPass<'_> {
             return Err(BackupError::LostLog { cause: Box::new(failure) });
         }
         self.warn_of_loss(&log, "all its segments");
-        let bounds = SourceBounds {
-            offsets: Offset(0)..Offset(0),
-            removed_to: Offset(0),
-            record_bytes: 0,
-            damage: None,
-        };
-        Ok(Checked { is_lost: true, ..Checked::new(log, bounds) })
+        Ok(Checked { is_lost: true, ..Checked::new(log, SourceBounds::default()) })
     }
 
     /// Leaves the copy of such a log as it is. If there is none, creates an empty one, so that its topic is whole.
@@ -435,12 +426,8 @@ impl BackupPass<'_> {
         let cursors = entry.cursors().map(|cursor| self.copy_cursor(cursor, offsets.end));
         let entry = entry.with_cursors(cursors);
         let offsets = Some(entry.without_deleted(offsets));
-        outcome.logs.push(Copied {
-            name: entry.name.clone(),
-            offsets,
-            set_aside,
-            ..Copied::default()
-        });
+        let name = entry.name.clone();
+        outcome.logs.push(Copied { name, offsets, set_aside, ..Copied::default() });
         Ok(Some(Finished { is_complete: true, ..Finished::unchanged(&entry) }))
     }
 
