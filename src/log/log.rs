@@ -264,9 +264,7 @@ impl Log {
         let _syncing = self.syncing.lock();
         // The tail may be truncated and rewritten meanwhile. A sync that began before that doesn't count.
         while self.view.durable_offset() < target.min(self.view.append_offset()) {
-            if let Some(rejection) = self.refusal() {
-                return Err(rejection);
-            }
+            self.writer().check_writable()?;
             self.group_commit.sync(self.config.observer.as_ref())?;
         }
         // A sync in the background may have found the loss, and counts those records as durable for a backup's sake.

@@ -189,9 +189,7 @@ impl Log {
     /// the active one. It has to be the oldest that they still see.
     fn hide(&self, number: usize, offset: Offset) -> Result<Option<Hidden>, LogError> {
         let mut writer = self.group_commit.writer();
-        if let Some(rejection) = writer.permanent_rejection() {
-            return Err(rejection);
-        }
+        writer.permanent_rejection().map_or(Ok(()), Err)?;
         let segments = self.view.segments();
         let mut oldest_first = segments.iter().skip(number);
         let (Some(oldest), Some(second)) = (oldest_first.next(), oldest_first.next()) else {
@@ -252,9 +250,7 @@ impl Log {
     pub(in crate::log) fn reset_to(&self, offset: Offset) -> Result<(), LogError> {
         let mut lock = self.removing.lock();
         let mut writer = self.group_commit.writer();
-        if let Some(rejection) = writer.rejection() {
-            return Err(rejection);
-        }
+        writer.check_writable()?;
         let committing = self.committing.lock();
         // Until the segments are gone, users see an empty log that begins there: the records before it were removed,
         // and none is still to come.
@@ -579,7 +575,7 @@ impl Log {
         let pack = new.finish()?;
         let mut lock = self.removing.lock();
         let mut writer = self.writer();
-        writer.rejection().map_or(Ok(()), Err)?;
+        writer.check_writable()?;
         if !writer.is_active_empty() || self.append_offset() != pack.head.base {
             let expected = pack.head.base;
             return Err(LogError::OffsetMismatch { expected, next: self.append_offset() });

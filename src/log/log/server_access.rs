@@ -267,9 +267,7 @@ impl Log {
         self.remove_below(self.view.first_local(), &mut lock)?;
 
         let mut writer = self.group_commit.writer();
-        if let Some(rejection) = writer.rejection() {
-            return Err(rejection);
-        }
+        writer.check_writable()?;
         let lowest = self.view.first_local();
         let next = self.view.append_offset();
         if offset < lowest || offset > next {

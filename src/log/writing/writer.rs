@@ -13,7 +13,6 @@ mod active_segment;
 mod early_sync;
 mod full_disk;
 mod seal;
-mod space_needed;
 mod truncation;
 mod write_buffer;
 
@@ -47,7 +46,6 @@ use crate::log::types::{
 use crate::log::writing::batch::check_batch;
 use active_segment::MAX_BATCH_BYTES;
 use early_sync::{EarlySync, SyncTask};
-use space_needed::SpaceNeeded;
 
 pub(in crate::log) use active_segment::{reopen_active, start_segment};
 pub(crate) use write_buffer::WriteBuffer;
@@ -123,6 +121,20 @@ impl Role {
     }
 }
 
+/// The operation for which the log needs free space before it can accept appends again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SpaceNeeded {
+    /// The index entries of all staged batches, and this many bytes after the content of the active store; none if
+    /// nothing was staged.
+    Bytes(u64),
+    /// The files of the next segment. Nothing may be added to the active one.
+    Segment,
+    /// Space to finish truncating the tail at this offset.
+    Truncation(Offset),
+    /// The files of the first segment of a log that was emptied, and begins at this offset.
+    FirstSegment(Offset),
+}
+
 /// Where the writer of a log that is opened continues.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::log) struct ResumePoint {
@@ -188,6 +200,12 @@ impl Writer {
         }
     }
 
+    /// Fails if appends are rejected.
+    #[inline]
+    pub(in crate::log) fn check_writable(&self) -> Result<(), LogError> {
+        self.rejection().map_or(Ok(()), Err)
+    }
+
     /// The end that the log may have when it is opened again. After a failed write, that is beyond the visible one.
     pub(in crate::log) fn highest_end(&self) -> Offset {
         self.next.max(self.view.append_offset())
@@ -221,9 +239,7 @@ impl Writer {
         origin: Origin,
         record_limit: Option<u64>,
     ) -> Result<Appended, LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
 
         let first_offset = self.next;
         let max_record_bytes = record_limit.unwrap_or(self.config.max_record_bytes);
@@ -286,9 +302,7 @@ impl Writer {
         records: &StorableRecords,
         origin: Origin,
     ) -> Result<Appended, LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
         let log_time_us = self.last_timestamp_us.max(self.damaged_timestamp_us);
         let batch = records.at(self.next, log_time_us, origin.producer, origin.transaction);
         let bounds = records.times.bounds(batch.timestamp_us);
@@ -464,9 +478,7 @@ impl Writer {
         expected: Option<Offset>,
         record_limit: Option<u64>,
     ) -> Result<BatchSize, LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
         let max_record_bytes = record_limit.unwrap_or(self.config.max_record_bytes);
         let size = check_batch(records, expected, self.next, max_record_bytes)?;
         let most = size.max_store_bytes();
@@ -482,9 +494,7 @@ impl Writer {
         records: &StorableRecords,
         record_limit: Option<u64>,
     ) -> Result<BatchSize, LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
         records.check_append(self.next, record_limit.unwrap_or(self.config.max_record_bytes))?;
         Ok(BatchSize::of_stored_batch(records.summary()))
     }
@@ -499,9 +509,7 @@ impl Writer {
 
     /// Rejects a received batch that doesn't follow the last record.
     pub(in crate::log) fn check_received(&self, batch: &ReceivedBatch<'_>) -> Result<(), LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
         let index = batch.entry.map_or(0, |entry| entry.index);
         let rejected = |reason| Err(LogError::EntryRefused { index, reason });
         if batch.first_offset != self.next {

@@ -3,10 +3,9 @@
 //! After a failed sync, or a write to a broken disk, the state on disk is unknown. A full disk is different: the store
 //! is unchanged up to its end, and everything after that was never acknowledged and can be overwritten.
 
-use super::space_needed::SpaceNeeded;
 use crate::log::system::dir::SegmentFiles;
 use crate::log::types::LogError;
-use crate::log::writing::writer::Writer;
+use crate::log::writing::writer::{SpaceNeeded, Writer};
 
 impl Writer {
     /// Rejects all further appends because of `failure`. If that is a full disk, [`Writer::resume`] accepts them again

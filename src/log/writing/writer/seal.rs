@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::active_segment::start_segment;
 use super::early_sync::EarlySync;
-use super::space_needed::SpaceNeeded;
 use crate::log::index::ENTRY_BYTES;
 use crate::log::reading::own_times::{checked, mark_before, read_index};
 use crate::log::reading::time_index::{MIN_TIME_INDEXED_BYTES, TimeEntry, TimeIndex};
@@ -13,14 +12,12 @@ use crate::log::segment::bounds::{LogBounds, OpenBounds, WriterProgress};
 use crate::log::segment::pack::Pack;
 use crate::log::system::fs::StorageFile;
 use crate::log::types::{CommitPolicy, DEFAULT_GAP_OFFSETS, LogError, Offset, Stopwatch};
-use crate::log::writing::writer::Writer;
+use crate::log::writing::writer::{SpaceNeeded, Writer};
 
 impl Writer {
     /// Seals the active segment and starts the next one. There must be no staged batches.
     pub(in crate::log) fn roll(&mut self) -> Result<(), LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
         debug_assert!(self.buffer.bytes().is_empty(), "staged records would miss their segment");
         // A sealed segment's files may be closed, and a deleted one's records would be gone then.
         self.check_store()?;
@@ -168,7 +165,7 @@ impl Writer {
                 return Ok(());
             }
         }
-        self.rejection().map_or(Ok(()), Err)
+        self.check_writable()
     }
 }
 

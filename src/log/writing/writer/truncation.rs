@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::active_segment::{reopen_unshared, start_segment};
 use super::early_sync::EarlySync;
-use super::space_needed::SpaceNeeded;
 use crate::log::index::{ENTRY_BYTES, Index};
 use crate::log::reading::time_index::TimeEntry;
 use crate::log::segment::SegmentExtent;
@@ -12,7 +11,7 @@ use crate::log::system::dir::SegmentFiles;
 use crate::log::system::fs;
 use crate::log::system::threading::MutexGuard;
 use crate::log::types::{LogError, Offset, SyncPolicy};
-use crate::log::writing::writer::Writer;
+use crate::log::writing::writer::{SpaceNeeded, Writer};
 
 impl Writer {
     /// Removes the records from `offset` on, the newest first. Segments that start there or later are removed, and the
@@ -23,9 +22,7 @@ impl Writer {
         offset: Offset,
         committing: MutexGuard<'_, ()>,
     ) -> Result<(), LogError> {
-        if let Some(rejection) = self.rejection() {
-            return Err(rejection);
-        }
+        self.check_writable()?;
         self.finish_early_sync().map_err(|failure| self.latch(failure))?;
         self.view.truncate(offset);
         drop(committing);
@@ -39,10 +36,7 @@ impl Writer {
         let cut = self.truncate_segments(offset);
         let splits_batch = cut
             .map_err(|failure| self.latch_until_space(failure, SpaceNeeded::Truncation(offset)))?;
-        if !splits_batch {
-            return Ok(());
-        }
-        self.start_next_segment()
+        if splits_batch { self.start_next_segment() } else { Ok(()) }
     }
 
     /// Returns whether the last record that is kept isn't the last one of its batch.
