@@ -5,25 +5,18 @@
 
 use std::io;
 use std::sync::Arc;
+use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use super::group_commit::GroupCommit;
-use crate::locks::{Condvar, Mutex};
 use crate::log::types::ObserverHandle;
 
 /// A thread that syncs a log at intervals. Dropping this ends it.
 #[derive(Debug)]
 pub(in crate::log) struct BackgroundSync {
-    stop: Arc<Stop>,
+    stop: Sender<()>,
     thread: Option<JoinHandle<()>>,
-}
-
-/// The request to end the thread.
-#[derive(Debug, Default)]
-struct Stop {
-    requested: Mutex<bool>,
-    signal: Condvar,
 }
 
 impl BackgroundSync {
@@ -33,11 +26,12 @@ impl BackgroundSync {
         interval: Duration,
         observer: Option<ObserverHandle>,
     ) -> io::Result<Self> {
-        let stop = Arc::new(Stop::default());
-        let its_stop = Arc::clone(&stop);
+        let (stop, stopped) = mpsc::channel();
         let thread = thread::Builder::new().name("proglog-sync".to_owned()).spawn(move || {
-            while !its_stop.wait(interval) {
-                sync(&group_commit, observer.as_ref());
+            while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                if let Err(failure) = group_commit.sync(observer.as_ref()) {
+                    tracing::error!(error = %failure, "a background sync failed: the log rejects appends");
+                }
             }
         })?;
         Ok(BackgroundSync { stop, thread: Some(thread) })
@@ -46,25 +40,10 @@ impl BackgroundSync {
 
 impl Drop for BackgroundSync {
     fn drop(&mut self) {
-        *self.stop.requested.lock() = true;
-        self.stop.signal.notify_all();
+        let _ = self.stop.send(());
         if let Some(thread) = self.thread.take() {
             // If the thread has panicked, the panic hook has reported that.
             let _ = thread.join();
         }
-    }
-}
-
-impl Stop {
-    /// Waits for `interval`, or until the thread has to end. Returns whether it has to.
-    fn wait(&self, interval: Duration) -> bool {
-        let requested = self.requested.lock();
-        *self.signal.wait_timeout_while(requested, interval, |requested| !*requested)
-    }
-}
-
-fn sync(group_commit: &GroupCommit, observer: Option<&ObserverHandle>) {
-    if let Err(failure) = group_commit.sync(observer) {
-        tracing::error!(error = %failure, "a background sync failed: the log rejects appends");
     }
 }
