@@ -21,7 +21,7 @@ use crate::log::packing::options::{MAX_ACTIVE_BYTES, PackOptions, PackProgress, 
 use crate::log::packing::pass::PackPass;
 use crate::log::packing::repair::RepairedSegment;
 use crate::log::packing::repair_error::RepairError;
-use crate::log::packing::{new_start, replacement};
+use crate::log::packing::replacement;
 use crate::log::reading::frames::Frames;
 use crate::log::reading::own_times::derive_entry;
 use crate::log::reading::pack_status::PackStatus;
@@ -357,10 +357,10 @@ impl Log {
             ..options.clone()
         };
         let now_us = options.now_us.unwrap_or_else(unix_micros);
-        let pass = PackPass::new(&self.dir, &self.view, options, now_us, control);
         // A pack would take the place of a segment with which it shares offsets.
         let overlaps = self.recovery.damage.iter().filter(|it| it.reason == CorruptReason::Overlap);
-        pass.after(overlaps.map(|it| it.segment).max())
+        let damaged = overlaps.map(|it| it.segment).max();
+        PackPass::new(&self.dir, &self.view, options, now_us, control, damaged)
             .run(&|inputs, new, pack| self.swap(inputs, new, pack))
     }
 
@@ -530,16 +530,17 @@ impl Log {
             let first = segments.first().ok_or_else(|| self.view.out_of_range(start))?;
             if segments.iter().nth(1).is_none() {
                 self.seal()?;
-            } else if first.pack.is_none() {
-                // Inside a plain segment, the second pack would count as damage.
-                let mut new =
-                    new_start::write(&self.dir, first, first.base, start, layout, unix_micros())?;
-                let pack = new.finish()?;
+                continue;
+            }
+
+            // Inside a plain segment, the second pack would count as damage.
+            let base = if first.pack.is_none() { first.base } else { start };
+            let mut new =
+                NewPack::with_rest_of(&self.dir, first, base, start, layout, unix_micros())?;
+            let pack = new.finish()?;
+            if first.pack.is_none() {
                 self.swap(std::slice::from_ref(first), &new, &pack)?;
             } else {
-                let mut new =
-                    new_start::write(&self.dir, first, start, start, layout, unix_micros())?;
-                let pack = new.finish()?;
                 // The old pack must not be removed in any other way while both exist, so a failure stops all writing.
                 let replaced = self.replace_oldest(first.base, &new, &pack);
                 replaced.map_err(|failure| self.writer().latch(failure.into_unknown()))?;

@@ -9,10 +9,10 @@ use super::new_pack::NewPack;
 use super::options::MAX_ACTIVE_BYTES;
 use super::replacement;
 use crate::log::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::segment::Segment;
 use crate::log::segment::pack::writer::PackLayout;
-use crate::log::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
-use crate::log::types::LogError;
+use crate::log::types::{LogError, Offset};
 
 /// How many small segments a log may end with.
 pub(crate) const MAX_SMALL_SEGMENTS: usize = 8;
@@ -83,23 +83,8 @@ pub(in crate::log) fn write(
     let mut new = NewPack::create(dir, head, layout)?;
 
     for input in inputs {
-        let old = input.pack.as_deref().copied().unwrap_or_default();
-        new.note_time(old.first_timestamp_us);
-        input.for_each_frame(
-            &*input.files()?,
-            |_| true,
-            |item| {
-                let written = match item {
-                    Item::Lost(offsets) => new.writer.put_lost(offsets),
-                    Item::Batch(stored) => new.writer.put_batch(stored),
-                    Item::Frame(record, frame) => new.writer.put(record, frame),
-                };
-                written.map_err(|error| new.write_failed(error))
-            },
-        )?;
-        new.writer.inherit(input.counted_bytes());
-        new.writer.extend_to(input.next());
-        new.note_time(old.last_timestamp_us);
+        new.note_time(input.pack.as_ref().map_or(0, |old| old.first_timestamp_us));
+        new.put_segment(input, Offset(0))?;
     }
 
     replacement::check_count(inputs, &new, 0)?;

@@ -149,7 +149,6 @@ pub(super) mod control;
 pub(super) mod frame_copy;
 pub(super) mod merge;
 pub(super) mod new_pack;
-pub(super) mod new_start;
 pub(super) mod options;
 pub(super) mod pass;
 mod plan;

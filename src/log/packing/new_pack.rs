@@ -6,12 +6,14 @@ use std::path::{Path, PathBuf};
 
 use super::frame_copy::copy_frames;
 use crate::log::format::frame_source::FrameSource;
-use crate::log::format::pack::PackHead;
+use crate::log::format::pack::{ONLY_GAPS, PackHead};
+use crate::log::format::stored_batch::StoredBatch;
 use crate::log::frames::frame_error::FrameError;
 use crate::log::index::ENTRY_BYTES;
 use crate::log::reading::frames::Frames;
 use crate::log::segment::pack::writer::{PackLayout, PackWriter};
 use crate::log::segment::pack::{Pack, Span};
+use crate::log::segment::{Item, Segment};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::write_full;
 use crate::log::types::{LogError, Offset, UnsafeRemoval};
@@ -46,6 +48,24 @@ impl NewPack {
         })
     }
 
+    /// A pack with the records of a sealed segment from `start` on, so that a copy of Kafka can begin at any offset. It
+    /// begins at `base`, which is at most `start`, and ends where the segment does.
+    pub(in crate::log) fn with_rest_of(
+        dir: &LogDir,
+        input: &Segment,
+        base: Offset,
+        start: Offset,
+        layout: PackLayout,
+        now_us: u64,
+    ) -> Result<NewPack, LogError> {
+        let old = input.pack.as_deref().copied().unwrap_or_default();
+        let compacted_to = old.compacted_to.max(ONLY_GAPS);
+        let head = PackHead { base, written_us: now_us, compacted_to, count: None, ..old };
+        let mut new = NewPack::create(dir, head, layout)?;
+        new.put_segment(input, start)?;
+        Ok(new)
+    }
+
     pub(in crate::log) const fn head(&self) -> &PackHead {
         &self.writer.head
     }
@@ -67,6 +87,25 @@ impl NewPack {
 
     pub(super) fn write_failed(&self, error: io::Error) -> LogError {
         LogError::io("write", &self.store_path, error)
+    }
+
+    /// Adds the records of a sealed segment from `start` on. The pack inherits its count, its end and its newest time.
+    pub(super) fn put_segment(&mut self, input: &Segment, start: Offset) -> Result<(), LogError> {
+        let takes_whole = |batch: &StoredBatch| batch.offset >= start;
+        input.for_each_frame(&*input.files()?, takes_whole, |item| {
+            let written = match item {
+                Item::Lost(offsets) => self.writer.put_lost(offsets.start.max(start)..offsets.end),
+                Item::Batch(stored) => self.writer.put_batch(stored),
+                Item::Frame(record, _) if record.offset < start => Ok(()),
+                Item::Frame(record, frame) => self.writer.put(record, frame),
+            };
+            written.map_err(|error| self.write_failed(error))
+        })?;
+
+        self.writer.inherit(input.counted_bytes());
+        self.writer.extend_to(input.next());
+        self.note_time(input.pack.as_ref().map_or(0, |old| old.last_timestamp_us));
+        Ok(())
     }
 
     /// Verifies frames that a backup or a snapshot has fetched from another log, and adds them to the pack. They have

@@ -88,31 +88,26 @@ struct Filter {
 }
 
 impl<'a> PackPass<'a> {
+    /// The pass leaves the segments up to the one at `damaged` as they are.
     pub(in crate::log) fn new(
         dir: &'a LogDir,
         view: &'a Arc<View>,
         options: PackOptions,
         now_us: u64,
         control: &'a mut dyn PassControl,
+        damaged: Option<Offset>,
     ) -> PackPass<'a> {
-        let progress = PackProgress::default();
-        let packed = Packed::default();
         PackPass {
             dir,
             view,
             options,
             now_us,
             control,
-            progress,
-            packed,
+            progress: PackProgress::default(),
+            packed: Packed::default(),
             temporary_bytes: 0,
-            damaged: None,
+            damaged,
         }
-    }
-
-    /// Leaves the segments up to the one at `damaged` as they are.
-    pub(in crate::log) fn after(self, damaged: Option<Offset>) -> PackPass<'a> {
-        PackPass { damaged, ..self }
     }
 
     /// Runs the pass. It starts again from step 1 after the kinds of failure that another attempt can get past.
