@@ -1,7 +1,5 @@
 //! Changes a log's sealed segments: removes them, or puts packs and repaired segments in their place.
 //!
-//! Removes the oldest segments.
-//!
 //! Invariant: readers no longer see a segment when its files are removed.
 
 use std::ops::{ControlFlow, Range};
@@ -39,13 +37,6 @@ use crate::log::writing::writer::unix_micros;
 /// How many segments leave the list at once. Each change copies a part of the list, which may be
 /// long.
 const MAX_REMOVED_TOGETHER: usize = 64;
-
-/// How far a removal of old segments has come.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Removal {
-    Partial,
-    Complete,
-}
 
 /// A segment that readers no longer see.
 struct Hidden {
@@ -131,7 +122,8 @@ impl Log {
             let mut n_removed = 0;
             let removed = self.remove_oldest(offset, lock, &mut n_removed);
             self.unlist_oldest(n_removed);
-            if removed? == Removal::Complete {
+            removed?;
+            if n_removed < MAX_REMOVED_TOGETHER {
                 return Ok(());
             }
         }
@@ -172,17 +164,16 @@ impl Log {
         offset: Offset,
         lock: &mut WriterLock,
         n_removed: &mut usize,
-    ) -> Result<Removal, LogError> {
-        while *n_removed < MAX_REMOVED_TOGETHER {
-            let Some(Hidden { base: oldest, raised_start }) = self.hide(*n_removed, offset)? else {
-                return Ok(Removal::Complete);
-            };
+    ) -> Result<(), LogError> {
+        while *n_removed < MAX_REMOVED_TOGETHER
+            && let Some(Hidden { base: oldest, raised_start }) = self.hide(*n_removed, offset)?
+        {
             self.sync_start(raised_start)?;
             let remove = || self.dir.remove_segment(SegmentFiles::whole(oldest));
             lock.pass_on(&self.dir, self.view.segments_start(), remove)?;
             *n_removed += 1;
         }
-        Ok(Removal::Partial)
+        Ok(())
     }
 
     /// Hides segment `number` of the list from readers, if it lies wholly below `offset` and isn't
@@ -291,9 +282,6 @@ impl Log {
 
     /// Like [`Log::pack`]. Calls `progress` about once per MiB, and before each pack replaces segments. It can stop the
     /// pass.
-    ///
-    /// # Errors
-    /// The errors of [`Log::pack`].
     pub(crate) fn pack_with(
         &self,
         options: &PackOptions,

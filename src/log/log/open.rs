@@ -85,9 +85,6 @@ impl Log {
     }
 
     /// Like [`Log::open`], on a file system that the caller provides.
-    ///
-    /// # Errors
-    /// The errors of [`Log::open`].
     pub(crate) fn open_on(
         fs: Arc<dyn FileSystem>,
         dir: &Path,
@@ -119,7 +116,8 @@ impl Log {
         let lock = RaftDir::lock_unless_member(&dir)?;
         Log::continue_after_lost_segments(&dir, purpose, config.initial_offset)?;
         let log = if purpose.tolerates(LossKind::Damage) {
-            Log::recover_by(dir, lock, config, Role::Standalone, recover_past_damage)?
+            let keeper = BoundsKeeper::Writer;
+            Log::recover_by(dir, lock, config, Role::Standalone, keeper, recover_past_damage)?
         } else {
             Log::recover(dir, lock, config, Role::Standalone)?
         };
@@ -150,9 +148,10 @@ impl Log {
         config: LogConfig,
         role: Role,
     ) -> Result<Log, LogError> {
-        Log::recover_by(dir, lock, config, role, |dir, listing, bounds, config| {
+        let recover_segments = |dir: &LogDir, listing, bounds, config: &LogConfig| {
             recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)
-        })
+        };
+        Log::recover_by(dir, lock, config, role, BoundsKeeper::Writer, recover_segments)
     }
 
     /// Like [`Log::recover`], for a log that a node has created since its last checkpoint. The next checkpoint syncs the
@@ -162,9 +161,10 @@ impl Log {
         lock: WriterLock,
         config: LogConfig,
     ) -> Result<Log, LogError> {
-        Log::recover_by(dir, lock, config, Role::Standalone, |dir, listing, bounds, config| {
+        let recover_segments = |dir: &LogDir, listing, bounds, config: &LogConfig| {
             recover_all(dir, listing, bounds, config, Names::SyncedByCheckpoint)
-        })
+        };
+        Log::recover_by(dir, lock, config, Role::Standalone, BoundsKeeper::Writer, recover_segments)
     }
 
     /// Like [`Log::recover`], for a log of a backup, which keeps the bounds itself. If segments are missing in the
@@ -185,14 +185,7 @@ impl Log {
             }
             recover_all(dir, listing, bounds, config, Names::MayBeUnsynced)
         };
-        Log::recover_with(
-            dir,
-            lock,
-            config,
-            Role::Standalone,
-            BoundsKeeper::Backup,
-            recover_segments,
-        )
+        Log::recover_by(dir, lock, config, Role::Standalone, BoundsKeeper::Backup, recover_segments)
     }
 
     /// Like [`Log::recover_copy`], for a named log with this entry in the backup's catalog.
@@ -212,21 +205,6 @@ impl Log {
 
     /// Like [`Log::recover`], but `recover_segments` examines the segments, and makes the harmless changes.
     fn recover_by(
-        dir: LogDir,
-        lock: WriterLock,
-        config: LogConfig,
-        role: Role,
-        recover_segments: impl FnOnce(
-            &LogDir,
-            DirListing,
-            Option<LogBounds>,
-            &LogConfig,
-        ) -> Result<RecoveryPlan, LogError>,
-    ) -> Result<Log, LogError> {
-        Log::recover_with(dir, lock, config, role, BoundsKeeper::Writer, recover_segments)
-    }
-
-    fn recover_with(
         dir: LogDir,
         mut lock: WriterLock,
         config: LogConfig,
@@ -639,12 +617,14 @@ impl Log {
     ) -> Result<(Log, LogSurvey), LogError> {
         let mut survey = LogSurvey::default();
         let lock = WriterLock::take(dir)?;
+        let recover_segments = |dir: &LogDir, listing: DirListing, _, _: &LogConfig| {
+            let mut plan = survey.examine(dir, &listing.segments, start)?;
+            recover::apply(dir, &mut plan)?;
+            Ok(plan)
+        };
+        let keeper = BoundsKeeper::Writer;
         let log =
-            Log::recover_by(dir.clone(), lock, config, Role::Standalone, |dir, listing, _, _| {
-                let mut plan = survey.examine(dir, &listing.segments, start)?;
-                recover::apply(dir, &mut plan)?;
-                Ok(plan)
-            })?;
+            Log::recover_by(dir.clone(), lock, config, Role::Standalone, keeper, recover_segments)?;
 
         let mut segments = Vec::from_iter(log.view.segments().iter().cloned());
         segments

@@ -130,7 +130,7 @@ pub(in crate::log) fn examine_known(
     on_progress: &mut dyn FnMut(),
 ) -> io::Result<SegmentReport> {
     let next_base = Some(base.plus(extent.n_records));
-    let mut report = blank_report(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
+    let mut report = SegmentReport::blank(SegmentFiles { next_base, ..SegmentFiles::whole(base) });
 
     if let Some(pack) = Pack::open(&store, base)? {
         examine_head(&mut report, &pack);
@@ -176,20 +176,6 @@ pub(in crate::log) fn or_its_pack<T>(
     }
 }
 
-pub(super) fn blank_report(files: SegmentFiles) -> SegmentReport {
-    SegmentReport {
-        files,
-        store_id: None,
-        store_len: 0,
-        index_len: 0,
-        extent: SegmentExtent::default(),
-        last: LastRecord::default(),
-        state: SegmentState::Clean,
-        pack: None,
-        n_in_lost_blocks: 0,
-    }
-}
-
 /// Opens the files of a segment that has a store.
 fn open_segment(
     dir: &LogDir,
@@ -197,7 +183,7 @@ fn open_segment(
 ) -> Result<(SegmentReport, ExaminedFiles), LogError> {
     let store_path = dir.store_path(files.base);
     let index_path = dir.index_path(files.base);
-    let mut report = blank_report(files);
+    let mut report = SegmentReport::blank(files);
     let len = |file: &Arc<dyn StorageFile>, path| {
         file.len().map_err(|error| LogError::io("stat", path, error))
     };
@@ -298,7 +284,7 @@ fn credible_frame(
 /// Examines an index without a store. If it's empty, a crash left it there; otherwise the store is
 /// lost.
 fn examine_storeless(dir: &LogDir, files: SegmentFiles) -> Result<SegmentReport, LogError> {
-    let mut report = blank_report(files);
+    let mut report = SegmentReport::blank(files);
     let path = dir.index_path(report.base());
     let index = dir.open_file(&path, Access::Read)?;
     report.index_len = index.len().map_err(|error| LogError::io("stat", &path, error))?;
@@ -338,9 +324,8 @@ fn last_intact_entry(
     report: &SegmentReport,
     store: &Arc<dyn StorageFile>,
     index: &Arc<dyn StorageFile>,
-    n_entries: u64,
+    mut n_entries: u64,
 ) -> io::Result<Option<(RecordPosition, FrameSummary)>> {
-    let mut n_entries = n_entries;
     let mut step = 1;
     while n_entries > 1 {
         if let Some(entry) = index::read_entry(&**index, n_entries - 1)? {

@@ -13,7 +13,6 @@
 
 use std::ops::Range;
 
-use super::examine::blank_report;
 use super::recover::RecoveryPlan;
 use super::segment_state::SegmentReport;
 use crate::log::index::ENTRY_BYTES;
@@ -212,7 +211,7 @@ impl ExpectedEnd {
             // A segment without files stands for the lost ones.
             let base = bounds.start_without_segments();
             let files = SegmentFiles { base, has_store: false, has_index: false, next_base: None };
-            plan.keep(blank_report(files));
+            plan.keep(SegmentReport::blank(files));
         }
         plan.lose_end(dir, expected);
         Ok(unclosed.is_some())

@@ -212,7 +212,11 @@ pub(in crate::log) fn apply(dir: &LogDir, plan: &mut RecoveryPlan) -> Result<(),
         match mem::replace(&mut segment.state, SegmentState::Clean) {
             SegmentState::Unclean { stale, doubtful, .. } => {
                 let files = ExaminedFiles::open_unshared(dir, segment.files)?;
-                write_again(dir, segment, &*files.store, doubtful.0..segment.extent.end)?;
+                // What may not be durable is written again before it is synced. After a failed writeback the kernel
+                // marks the pages clean, so an fsync alone would succeed and write nothing.
+                let path = dir.store_path(segment.base());
+                fs::copy(&*files.store, &*files.store, doubtful.0..segment.extent.end)
+                    .map_err(|error| LogError::io("rewrite", &path, error))?;
                 close_cleanly(dir, segment, files, &stale)?;
             }
             SegmentState::StalePack { has_intact_outline } => {
@@ -294,18 +298,6 @@ fn close_cleanly(
     segment.index_len = segment.extent.n_records * ENTRY_BYTES;
     segment.files.has_index = true;
     Ok(())
-}
-
-/// Rewrites what may not be durable, before it is synced. After a failed writeback the kernel marks the pages clean, so
-/// an fsync alone would succeed and write nothing.
-fn write_again(
-    dir: &LogDir,
-    segment: &SegmentReport,
-    store: &dyn StorageFile,
-    doubtful: Range<u64>,
-) -> Result<(), LogError> {
-    fs::copy(store, store, doubtful)
-        .map_err(|error| LogError::io("rewrite", &dir.store_path(segment.base()), error))
 }
 
 /// Writes the index entries from `stale` to the end of the segment, and truncates the file after them.

@@ -101,18 +101,15 @@ impl CleanSegment {
         let store = dir.fs.identify(&dir.store_path(base)).ok()?;
         let (_, current_index_len) = dir.fs.identify(&dir.index_path(base)).ok()?;
         let is_unchanged = store == (Some(store_id), store_len) && current_index_len == index_len;
-        let state = SegmentState::Clean;
         let store_id = Some(store_id);
+        let blank = SegmentReport::blank(files);
         is_unchanged.then_some(SegmentReport {
-            files,
             store_id,
             store_len,
             index_len,
             extent,
             last,
-            state,
-            pack: None,
-            n_in_lost_blocks: 0,
+            ..blank
         })
     }
 }
@@ -176,6 +173,21 @@ pub(in crate::log) enum SegmentState {
 }
 
 impl SegmentReport {
+    /// The report of a clean segment without records.
+    pub(super) fn blank(files: SegmentFiles) -> SegmentReport {
+        SegmentReport {
+            files,
+            store_id: None,
+            store_len: 0,
+            index_len: 0,
+            extent: SegmentExtent::default(),
+            last: LastRecord::default(),
+            state: SegmentState::Clean,
+            pack: None,
+            n_in_lost_blocks: 0,
+        }
+    }
+
     pub(in crate::log) fn base(&self) -> Offset {
         self.files.base
     }
