@@ -361,7 +361,7 @@ fn unexpected(kind: u64) -> DecodeError {
     if kind > KIND_COLUMNS { DecodeError::Newer } else { MALFORMED }
 }
 
-/// Splits the first record's frame off a decoded block.
+/// Splits the first frame off a series of frames, such as a decoded block.
 #[inline(always)]
 pub(in crate::log) fn split_frame(frames: &[u8]) -> Result<(&[u8], &[u8]), CorruptReason> {
     let n_bytes = frame::frame_len(*frames.first_chunk().ok_or(MALFORMED_PACK)?)?;

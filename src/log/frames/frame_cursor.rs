@@ -164,7 +164,7 @@ impl FrameCursor {
 
     /// Continues in the decoded block of a pack. The `end` of later reads must lie within it.
     pub(in crate::log) fn load(&mut self, frames: Vec<u8>, first: Offset) {
-        self.reader.load(frames);
+        self.reader.window.load(frames);
         self.position = 0;
         self.expected = first;
         self.checksummed = true;

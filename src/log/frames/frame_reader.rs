@@ -179,19 +179,9 @@ impl FrameReader {
         (is_whole && n_bytes > PREFIX_BYTES).then_some(n_bytes)
     }
 
-    /// Whether the buffer holds the frame at `position` already. If not, reads it. An error is
-    /// returned again when the record is requested.
-    #[inline(always)]
-    pub(in crate::log) fn holds_or_reads(&mut self, position: u64, end: u64) -> bool {
-        self.held_frame_len(position, end).is_some() || {
-            let _ = self.load_frame(position, end);
-            false
-        }
-    }
-
     /// Reads the frame at `position` into the buffer, with the byte after it if that lies before
     /// `end`. Returns the length of the frame.
-    fn load_frame(&mut self, position: u64, end: u64) -> Result<u64, FrameError> {
+    pub(super) fn load_frame(&mut self, position: u64, end: u64) -> Result<u64, FrameError> {
         let n_bytes = self.frame_len(position, end)?;
         let n_viewed = (n_bytes + 1).min(end - position) as usize;
         self.view(position, n_viewed, end)?;
@@ -239,11 +229,6 @@ impl FrameReader {
         }
         let next = if_intact(self.any_frame(PREFIX_BYTES, end))?;
         Ok(next.is_some_and(|frame| frame.offsets.start == Offset(1)))
-    }
-
-    /// See [`Window::load`].
-    pub(in crate::log) fn load(&mut self, bytes: Vec<u8>) {
-        self.window.load(bytes);
     }
 
     /// The bytes from `position` on that are in memory.

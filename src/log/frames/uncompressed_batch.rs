@@ -31,20 +31,10 @@ pub(in crate::log) struct UncompressedBatch {
 }
 
 impl UncompressedBatch {
-    /// Reads the outline of the frame at `position`. Returns `None` for any other frame, and also after damage or a
-    /// failed read, which the caller then meets when it reads the whole frame.
+    /// Reads the outline of the frame at `position`. Returns `None` for any other frame, and for a damaged outline. A
+    /// caller may ignore an error, since it meets that again when it reads the whole frame.
     #[inline]
     pub(in crate::log) fn read(
-        reader: &mut FrameReader,
-        position: u64,
-        end: u64,
-    ) -> Option<UncompressedBatch> {
-        UncompressedBatch::try_read(reader, position, end).ok().flatten()
-    }
-
-    /// Like [`UncompressedBatch::read`], but reports a failed read.
-    #[inline]
-    pub(in crate::log) fn try_read(
         reader: &mut FrameReader,
         position: u64,
         end: u64,

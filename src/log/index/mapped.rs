@@ -64,13 +64,6 @@ struct HeldEntries {
     entries: VecDeque<EntryBytes>,
 }
 
-impl HeldEntries {
-    fn get(&self, relative: u64) -> Option<IndexEntry> {
-        let number = usize::try_from(relative.checked_sub(self.first)?).ok()?;
-        self.entries.get(number).copied().map(IndexEntry::from_bytes)
-    }
-}
-
 impl MappedIndex {
     /// An index of up to `capacity` entries in `file`.
     pub(in crate::log) fn new(file: Arc<dyn StorageFile>, access: Access, capacity: u64) -> Self {
@@ -150,7 +143,9 @@ impl MappedIndex {
 
     /// Entry `relative`, if it is held.
     pub(super) fn held_entry(&self, relative: u64) -> Option<IndexEntry> {
-        self.held.lock().get(relative)
+        let held = self.held.lock();
+        let number = usize::try_from(relative.checked_sub(held.first)?).ok()?;
+        held.entries.get(number).copied().map(IndexEntry::from_bytes)
     }
 
     /// Writes the held entries below number `end`.

@@ -5,7 +5,6 @@ use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
 use crate::log::format::stored_batch::{RecordBoundary, StoredFrame};
 use crate::log::format::{checksum, frame};
-use crate::log::segment::Segment;
 use crate::log::segment::segment_list::SegmentList;
 use crate::log::types::{LogError, Offset};
 
@@ -47,16 +46,10 @@ impl Fingerprint {
         offset: Offset,
     ) -> Result<Option<Fingerprint>, LogError> {
         let Some(segment) = segments.holding(offset) else { return Ok(None) };
-        match Fingerprint::read(segment, offset) {
-            Err(error) if error.is_not_found() => Ok(None),
-            found => found,
-        }
-    }
-
-    fn read(segment: &Segment, offset: Offset) -> Result<Option<Fingerprint>, LogError> {
         let of = |it: &RecordRef<'_>| (it.record_type != TYPE_LOST).then(|| Fingerprint::of(it));
         match segment.with_record(offset, &of) {
             Err(LogError::Corrupt(_) | LogError::Compacted { .. }) => Ok(None),
+            Err(error) if error.is_not_found() => Ok(None),
             found => found,
         }
     }

@@ -7,7 +7,7 @@ use super::compressed_blocks::{BlockCollector, CompressedBlock};
 use super::scan::{Scan, ScanItem};
 use super::view::View;
 use crate::log::format::frame::{self, BatchFields};
-use crate::log::format::pack::ONLY_GAPS;
+use crate::log::format::pack::{ONLY_GAPS, split_frame};
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::batch_times::TimeBounds;
 use crate::log::format::stored_batch::{StoredBatch, StoredFrame};
@@ -157,13 +157,13 @@ impl Frames {
         // The numbers and the records have to come from the same file, so the scan stays in it.
         let pinned = scan.pin_segment()?.ok_or_else(|| scan.view.out_of_range(range.start))?;
         frames.starts_segment = pinned.offsets.start == range.start;
-        frames.compacted_to = pinned.compacted_to;
-        frames.is_compressed = pinned.is_compressed;
-        frames.purged_to =
-            if pinned.purged_to > range.start { pinned.purged_to } else { Offset(0) };
+        let head = pinned.pack.unwrap_or_default();
+        frames.compacted_to = head.compacted_to;
+        frames.is_compressed = head.is_compressed;
+        frames.purged_to = if head.purged_to > range.start { head.purged_to } else { Offset(0) };
         frames.segment = Some(pinned.offsets.start);
 
-        let is_packed_whole = form == FrameForm::BatchesOfPacks && pinned.is_pack;
+        let is_packed_whole = form == FrameForm::BatchesOfPacks && pinned.pack.is_some();
         let form = if is_packed_whole { FrameForm::WholeBatches } else { form };
         let filled = frames.fill(scan, range.end.min(pinned.offsets.end), form, collector);
         scan.unpin();
@@ -171,7 +171,7 @@ impl Frames {
         let index_bytes = frames.next.since(range.start).saturating_mul(ENTRY_BYTES);
         let has_grown = |count: u64| frames.bytes.len() as u64 > (count + index_bytes) * 11 / 10;
         frames.needs_compression =
-            !pinned.is_pack && (frames.has_batches || frames.count.is_some_and(has_grown));
+            pinned.pack.is_none() && (frames.has_batches || frames.count.is_some_and(has_grown));
         if frames.compacted_to > Offset(0) {
             let lost_end = scan.end_of_lost_block(frames.next);
             frames.lost_to = lost_end.unwrap_or_default().min(range.end);
@@ -354,14 +354,11 @@ impl Frames {
             if rest.is_empty() {
                 return None;
             }
-            let bytes = std::mem::take(&mut rest);
-            let mut decode = || {
-                let n_bytes = frame::frame_len(*bytes.first_chunk()?).ok()?;
-                let (first, after) = bytes.split_at_checked(usize::try_from(n_bytes).ok()?)?;
-                rest = after;
-                frame::decode(first).ok().filter(|record| record.record_type != TYPE_LOST)
+            let Ok((first, after)) = split_frame(std::mem::take(&mut rest)) else {
+                return Some(None);
             };
-            Some(decode())
+            rest = after;
+            Some(frame::decode(first).ok().filter(|record| record.record_type != TYPE_LOST))
         })
     }
 }

@@ -15,7 +15,7 @@ use crate::log::types::{CorruptReason, Corruption, LogError, Offset};
 pub(super) enum ReadAction {
     Show,
     Skip,
-    /// The record is undecided. The reader calls [`View::stop_at`], and looks at the stable offset again.
+    /// The record is undecided. The reader lowers the stable offset to it, and looks at that offset again.
     Wait,
     /// The file `outcomes` is damaged, so the record counts as corrupt.
     Unknown,
@@ -72,11 +72,6 @@ impl View {
         number == 0 || matches!(self.read_action(offset, number), Ok(ReadAction::Show))
     }
 
-    /// Lowers the stable offset to an undecided record.
-    pub(super) fn stop_at(&self, offset: Offset, number: u64) {
-        self.visibility().stop_at(offset, number);
-    }
-
     /// The error for a record whose action is [`ReadAction::Unknown`].
     pub(super) fn unknown_outcome(&self, record: &RecordRef<'_>) -> LogError {
         LogError::Corrupt(Corruption {
@@ -124,7 +119,7 @@ impl View {
             ReadAction::Skip => Err(LogError::Aborted { offset }),
             ReadAction::Unknown => Err(self.unknown_outcome(record)),
             ReadAction::Wait => {
-                self.stop_at(offset, number);
+                self.visibility().stop_at(offset, number);
                 Ok(None)
             }
         }

@@ -110,8 +110,8 @@ fn readable_time(
     from: Offset,
     to: Offset,
 ) -> Result<Option<(Offset, Option<u64>)>, LogError> {
-    match view.read_or_tombstone(from) {
-        Ok(record) => return Ok(Some((from, record.timestamp_us))),
+    match view.with_record(from, |record| record.timestamp_us) {
+        Ok(timestamp_us) => return Ok(Some((from, timestamp_us))),
         Err(LogError::Corrupt(_) | LogError::Compacted { .. }) => {}
         Err(error) => return Err(error),
     }

@@ -319,16 +319,11 @@ impl View {
     }
 
     pub(in crate::log) fn read(&self, offset: Offset) -> Result<Record, LogError> {
-        let record = self.read_or_tombstone(offset)?;
+        let record = self.with_record(offset, |record| record.to_record())?;
         if record.record_type == TYPE_LOST {
             return Err(LogError::Lost { offset });
         }
         Ok(record)
-    }
-
-    /// Like `read`, but returns the tombstone of a lost record.
-    pub(in crate::log) fn read_or_tombstone(&self, offset: Offset) -> Result<Record, LogError> {
-        self.with_record(offset, |record| record.to_record())
     }
 
     /// Calls `then` with the record at `offset`, which may be a tombstone.

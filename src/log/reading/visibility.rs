@@ -68,19 +68,17 @@ impl ReadStop {
 
 impl fmt::Display for ReadStop {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (offset, reason) = match self {
-            ReadStop::Open { offset } => (offset, "a transaction is open from there on"),
-            ReadStop::OpenInBackup { offset } => {
-                (offset, "a transaction was open when this backup was made; a restore aborts it")
+        let reason = match self {
+            ReadStop::Open { .. } => "a transaction is open from there on",
+            ReadStop::OpenInBackup { .. } => {
+                "a transaction was open when this backup was made; a restore aborts it"
             }
-            ReadStop::OlderCatalog { offset } => {
-                (offset, "the directory's catalog is older than the transaction there")
+            ReadStop::OlderCatalog { .. } => {
+                "the directory's catalog is older than the transaction there"
             }
-            ReadStop::NoCatalog { offset } => {
-                (offset, "no catalog says how the transaction there has ended")
-            }
+            ReadStop::NoCatalog { .. } => "no catalog says how the transaction there has ended",
         };
-        write!(out, "reading stops at offset {offset}, since {reason}")
+        write!(out, "reading stops at offset {}, since {reason}", self.offset())
     }
 }
 

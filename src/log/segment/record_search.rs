@@ -97,7 +97,7 @@ impl Segment {
                     reader.set_block_bytes(rest_bytes as usize);
                 }
 
-                if let Some(mut uncompressed) =
+                if let Ok(Some(mut uncompressed)) =
                     UncompressedBatch::read(&mut reader, at.position.0, extent.end)
                     && (uncompressed.batch().offset..uncompressed.batch().end())
                         .contains(&at.offset)
@@ -163,13 +163,6 @@ impl RecordSummary {
         let summary = RecordSummary { timestamp_us: record.timestamp_us, has_checksum: true };
         (record.record_type != TYPE_LOST).then_some(summary)
     }
-
-    /// The summary of a frame of which only the numbers were read. If there is a timestamp, proglog
-    /// wrote the frame, and it has a checksum.
-    fn of_numbers(numbers: &RecordRef<'_>) -> Option<RecordSummary> {
-        let timestamp_us = Some(numbers.timestamp_us?);
-        Some(RecordSummary { timestamp_us, has_checksum: true })
-    }
 }
 
 /// A record's time, read without its value.
@@ -197,7 +190,9 @@ impl Segment {
         let n_read = read(&mut numbers, start + value_end)?;
         let record = frame::numbers_after_value(&numbers[..n_read]);
         let record = record.ok().filter(|record| record.offset == offset);
-        Ok(record.and_then(|record| RecordSummary::of_numbers(&record)))
+        let timestamp_us = record.and_then(|record| record.timestamp_us);
+        // If there is a timestamp, proglog wrote the frame, and it has a checksum.
+        Ok(timestamp_us.is_some().then_some(RecordSummary { timestamp_us, has_checksum: true }))
     }
 }
 

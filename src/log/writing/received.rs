@@ -8,6 +8,7 @@ use std::iter;
 use super::batch::BatchSize;
 use crate::log::format::frame::{self, BatchFields};
 use crate::log::format::frame_source::FrameSource;
+use crate::log::format::pack::split_frame;
 use crate::log::format::record::{RecordRef, TYPE_LOST};
 use crate::log::format::stored_batch::StoredFrame;
 use crate::log::format::stored_batch::batch_times::TimeBounds;
@@ -100,7 +101,7 @@ impl<'a> ReceivedBatch<'a> {
         let mut n_lost = 0;
 
         let mut rest = frames;
-        while let Some((bytes, after)) = split_frame(rest) {
+        while let Ok((bytes, after)) = split_frame(rest) {
             rest = after;
             let received = Received::decode(bytes, source).map_err(|reason| {
                 rejected(format!("record {} of its batch can't be read: {reason}", size.n_records))
@@ -169,7 +170,7 @@ impl<'a> ReceivedBatch<'a> {
     pub(in crate::log) fn frames(&self) -> impl Iterator<Item = Received<'a>> {
         let mut rest = self.frames;
         iter::from_fn(move || {
-            let (bytes, after) = split_frame(rest)?;
+            let (bytes, after) = split_frame(rest).ok()?;
             rest = after;
             Received::decode(bytes, FrameSource::Own).ok()
         })
@@ -241,15 +242,9 @@ impl<'a> Received<'a> {
 /// The number of records in the stored batches among these frames. Nothing is verified.
 pub(in crate::log) fn count_in_stored_batches(mut frames: &[u8]) -> u64 {
     let mut n_records = 0;
-    while let Some((bytes, after)) = split_frame(frames) {
+    while let Ok((bytes, after)) = split_frame(frames) {
         n_records += StoredFrame::decode_verified(bytes).map_or(0, |it| it.batch.summary.n_records);
         frames = after;
     }
     n_records
-}
-
-/// Splits the first frame off. `None` if there is no whole one.
-fn split_frame(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let n_bytes = frame::frame_len(*bytes.first_chunk()?).ok()?;
-    bytes.split_at_checked(usize::try_from(n_bytes).ok()?)
 }

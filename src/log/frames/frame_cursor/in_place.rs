@@ -4,7 +4,7 @@
 //! Recovery, `verify` and `repair` accept or reject a frame as a whole, and so do copies.
 
 use super::run::RunRequest;
-use super::{FrameCursor, RecordPosition, first_frame};
+use super::{EnteredBatch, FrameCursor, RecordPosition, first_frame};
 use crate::log::format::frame;
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
@@ -32,10 +32,13 @@ impl FrameCursor {
     /// Enters the next frame if this is a reader's cursor, and that frame is the expected uncompressed batch.
     #[inline]
     pub(super) fn enter_uncompressed_batch(&mut self, end: u64) -> bool {
-        self.cached_as.is_some()
-            && UncompressedBatch::read(&mut self.reader, self.position, end)
-                .is_some_and(|uncompressed| self.enter_in_place(uncompressed))
-            && self.meets_demand(end)
+        if self.cached_as.is_some()
+            && let Ok(Some(uncompressed)) =
+                UncompressedBatch::read(&mut self.reader, self.position, end)
+        {
+            return self.enter_in_place(uncompressed) && self.meets_demand(end);
+        }
+        false
     }
 
     /// Moves past the next frame if it is the expected uncompressed batch, and all of it is intact. Passes its first
@@ -49,7 +52,7 @@ impl FrameCursor {
         if self.current_batch().is_some() {
             return Ok(false);
         }
-        let Some(uncompressed) = UncompressedBatch::try_read(&mut self.reader, self.position, end)?
+        let Some(uncompressed) = UncompressedBatch::read(&mut self.reader, self.position, end)?
         else {
             return Ok(false);
         };
@@ -110,10 +113,10 @@ impl FrameCursor {
     #[inline(never)]
     pub(super) fn read_next_bytes(&mut self, end: u64) {
         if self.current_batch().is_none() && !self.enter_uncompressed_batch(end) {
-            self.reader.holds_or_reads(self.position, end);
-        } else if let Some(uncompressed) =
-            self.batch.as_mut().and_then(|it| it.uncompressed.as_mut())
-        {
+            if self.reader.held_frame_len(self.position, end).is_none() {
+                let _ = self.reader.load_frame(self.position, end);
+            }
+        } else if let Some(uncompressed) = in_place(&mut self.batch) {
             let _ = uncompressed.load(&mut self.reader, self.expected);
         }
     }
@@ -121,9 +124,7 @@ impl FrameCursor {
     /// Makes sure that [`FrameCursor::stored_frame`] can return the current batch. Returns `false` if some of it is
     /// damaged or can't be read.
     pub(in crate::log) fn load_whole_batch(&mut self, end: u64) -> bool {
-        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
-            return true;
-        };
+        let Some(uncompressed) = in_place(&mut self.batch) else { return true };
         uncompressed.forget_buffer();
         let read = self.reader.read_frame(uncompressed.position, end, uncompressed.batch().offset);
         let stored =
@@ -145,9 +146,7 @@ impl FrameCursor {
     /// record. Returns the bytes that they take in the batch.
     pub(in crate::log) fn expand_run(&mut self, until: Offset, frames: &mut Vec<u8>) -> usize {
         let from = self.expected;
-        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
-            return 0;
-        };
+        let Some(uncompressed) = in_place(&mut self.batch) else { return 0 };
         let Some(start) = uncompressed.start_of_run(from) else { return 0 };
         let last = Offset(uncompressed.batch().end().0 - 1);
         let end = uncompressed.expand_run(&self.reader, until.min(last), frames);
@@ -165,9 +164,7 @@ impl FrameCursor {
         let segment = self.base;
         let position = Position(self.position);
         let from = self.expected;
-        let Some(uncompressed) = self.batch.as_mut().and_then(|it| it.uncompressed.as_mut()) else {
-            return 0;
-        };
+        let Some(uncompressed) = in_place(&mut self.batch) else { return 0 };
         let Some(start) = uncompressed.start_of_run(from) else { return 0 };
         let end = uncompressed.take_run(
             &self.reader,
@@ -239,4 +236,9 @@ impl FrameCursor {
         }
         first_frame(self.reader.held(last?)).and_then(StoredFrame::decode_verified)
     }
+}
+
+/// The batch that a cursor has entered, if it reads that in place.
+fn in_place(entered: &mut Option<Box<EnteredBatch>>) -> Option<&mut UncompressedBatch> {
+    entered.as_mut()?.uncompressed.as_mut()
 }
