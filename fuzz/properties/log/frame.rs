@@ -3,7 +3,6 @@
 //! The library compiles this file as a module of its log, since the functions for frames are private to that.
 
 use crate::log::format::frame::{self, PREFIX_BYTES, Stamp, TransactionHint};
-use crate::log::format::frame_search::find_head;
 use crate::log::format::headers::Header;
 use crate::log::format::protobuf::Fields;
 use crate::log::format::record::{NewRecord, Record, RecordRef, TYPE_LOST};
@@ -238,7 +237,7 @@ pub(crate) fn is_in_order(store: &[u8], base: Offset) -> bool {
     let mut next = base;
     let mut ours = false;
     let mut newest_us = 0;
-    while let Some(head) = find_head(&store[at..]) {
+    while let Some(head) = frame::find_head(&store[at..]) {
         at += head;
         let Some(record) = intact_at(&store[at..]) else {
             // Frames in the value of a damaged record aren't frames of this log. Readers skip them, too.

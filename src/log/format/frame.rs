@@ -14,18 +14,17 @@ mod layout;
 mod run;
 mod successors;
 
-pub(in crate::log) use decode::TransactionHint;
 pub(in crate::log) use decode::{
-    MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, decode, decode_in_run, decode_with,
-    has_right_checksum, is_unchecksummed_tail, numbers_after_value, rest_of,
+    MAX_NUMBERS_BYTES, MAX_UNCHECKSUMMED_TAIL_BYTES, TransactionHint, decode, decode_in_run,
+    decode_with, has_right_checksum, is_unchecksummed_tail, numbers_after_value, rest_of,
 };
 pub(in crate::log) use encode::{
-    BatchFields, Stamp, encode, encode_again, encode_into, encode_with_rest,
+    BatchFields, Stamp, begin_message, encode, encode_again, encode_into, encode_with_rest,
+    end_message,
 };
-pub(in crate::log) use encode::{begin_message, end_message};
 pub(in crate::log) use head::{
-    HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, has_value, may_be_tombstone,
-    may_start_with,
+    HEAD_BYTES, MAX_TOMBSTONE_BYTES, VALUE_HEAD_BYTES, end_of_value, find_head, has_value,
+    may_be_tombstone, may_start_with,
 };
 pub(in crate::log) use layout::{
     MAX_OVERHEAD_BYTES, MIN_FRAME_BYTES, PREFIX_BYTES, TAG_CRC, frame_len, has_length,

@@ -82,7 +82,8 @@ impl<'a> Headers<'a> {
     /// The name and value of each header, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&'a str, &'a [u8])> + use<'a> {
         let listed = self.listed.iter().map(|header| (&*header.name, &*header.value));
-        HeaderIter { fields: Fields { rest: self.encoded } }.chain(listed)
+        let mut fields = Fields { rest: self.encoded };
+        std::iter::from_fn(move || next_header(&mut fields)).chain(listed)
     }
 }
 
@@ -127,34 +128,13 @@ pub(in crate::log) fn check(encoded: &[u8]) -> Result<(), CorruptReason> {
     Ok(())
 }
 
-/// Decodes header fields that [`check`] has found valid.
-struct HeaderIter<'a> {
-    fields: Fields<'a>,
-}
-
-impl<'a> HeaderIter<'a> {
-    fn next_checked(&mut self) -> Result<(&'a str, &'a [u8]), CorruptReason> {
-        let _tag: [u8; 1] = self.fields.fixed()?;
-        let mut header = Fields { rest: self.fields.bytes()? };
-        let mut name: &[u8] = &[];
-        let mut value: &[u8] = &[];
-        while let Ok([tag]) = header.fixed() {
-            let bytes = header.bytes()?;
-            if tag == TAG_NAME { name = bytes } else { value = bytes }
-        }
-        let name = std::str::from_utf8(name)
-            .map_err(|_| CorruptReason::Malformed("header name is not UTF-8"))?;
-        Ok((name, value))
+/// Decodes the next of the header fields, which [`check`] has found valid.
+fn next_header<'a>(fields: &mut Fields<'a>) -> Option<(&'a str, &'a [u8])> {
+    if !fields.take_tag(TAG_HEADER) {
+        return None;
     }
-}
-
-impl<'a> Iterator for HeaderIter<'a> {
-    type Item = (&'a str, &'a [u8]);
-
-    fn next(&mut self) -> Option<Self::Item> {
-        if self.fields.rest.first() != Some(&TAG_HEADER) {
-            return None;
-        }
-        self.next_checked().ok()
-    }
+    let mut header = Fields { rest: fields.bytes().ok()? };
+    let name = if header.take_tag(TAG_NAME) { header.bytes().ok()? } else { &[] };
+    let value = if header.take_tag(TAG_VALUE) { header.bytes().ok()? } else { &[] };
+    Some((std::str::from_utf8(name).ok()?, value))
 }

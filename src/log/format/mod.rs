@@ -9,7 +9,6 @@ pub(super) mod columns;
 pub(super) mod compression;
 pub(super) mod content;
 pub(super) mod frame;
-pub(super) mod frame_search;
 pub(super) mod frame_source;
 pub(super) mod headers;
 pub(super) mod item;

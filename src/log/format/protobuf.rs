@@ -130,7 +130,7 @@ impl<'a> FieldWriter<'a> {
 }
 
 #[inline(never)]
-fn put_number(out: &mut [u8], tag: u8, number: u64) -> usize {
+pub(super) fn put_number(out: &mut [u8], tag: u8, number: u64) -> usize {
     let mut fields = FieldWriter::new(out);
     fields.tagged(tag, number);
     fields.len

@@ -29,9 +29,9 @@ use super::checksum::{self, splicing};
 use super::frame::{self, PREFIX_BYTES, TAG_CRC};
 use super::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 use super::producer::ProducerStamp;
-use crate::log::types::{CorruptReason, Offset};
+use crate::log::types::Offset;
 
-pub(in crate::log) use self::expansion::{Expansion, MISMATCH};
+pub(in crate::log) use self::expansion::MISMATCH;
 pub(in crate::log) use self::kafka_records::RecordBoundary;
 pub(crate) use self::storable_records::StorableRecords;
 
@@ -268,11 +268,6 @@ impl<'a> StoredFrame<'a> {
     pub(in crate::log) fn records_in(&self, buffer: &[u8]) -> Range<usize> {
         let start = self.compressed.as_ptr().addr() - buffer.as_ptr().addr();
         start..start + self.compressed.len()
-    }
-
-    /// Decompresses the records, and encodes a frame for each.
-    pub(in crate::log) fn expand(&self) -> Result<Expansion, CorruptReason> {
-        Expansion::of(self)
     }
 }
 

@@ -7,7 +7,7 @@ use super::layout::{
 };
 use crate::log::format::message::MessageWriter;
 use crate::log::format::producer::ProducerStamp;
-use crate::log::format::protobuf::{FieldWriter, put_array};
+use crate::log::format::protobuf::{FieldWriter, put_array, put_number};
 use crate::log::format::record::{NewRecord, RecordRef};
 use crate::log::format::reserved_headers::{CREATED_MS, MAX_CREATED_BYTES};
 use crate::log::format::{checksum, headers};
@@ -131,7 +131,7 @@ fn put_end(out: &mut [u8], mut end: usize, stamp: &Stamp) -> usize {
         end += put_producer(&mut out[end..], producer);
     }
     if stamp.transaction != 0 {
-        end += put_transaction(&mut out[end..], stamp.transaction);
+        end += put_number(&mut out[end..], TAG_TRANSACTION, stamp.transaction);
     }
     out[end] = TAG_CRC;
     end += 1;
@@ -186,13 +186,6 @@ fn put_producer(out: &mut [u8], producer: &ProducerStamp) -> usize {
     fields.len()
 }
 
-#[inline(never)]
-fn put_transaction(out: &mut [u8], number: u64) -> usize {
-    let mut fields = FieldWriter::new(out);
-    fields.tagged(TAG_TRANSACTION, number);
-    fields.len()
-}
-
 /// Writes the numbers that the Go original has as well.
 #[inline(always)]
 fn put_numbers(fields: &mut FieldWriter<'_>, record_type: u32, offset: Offset, term: u64) {
@@ -221,8 +214,8 @@ pub(in crate::log) fn begin_message(n_bytes: usize) -> MessageWriter {
 pub(in crate::log) fn end_message(message: MessageWriter) -> Vec<u8> {
     let mut frame = message.into_bytes();
     frame.push(TAG_CRC);
-    let payload_bytes = (frame.len() + CHECKSUM_BYTES) as u64 - PREFIX_BYTES;
-    frame[..PREFIX_BYTES as usize].copy_from_slice(&payload_bytes.to_be_bytes());
+    let n_bytes = frame.len() + CHECKSUM_BYTES;
+    set_prefix(&mut frame, n_bytes);
     let checksum = checksum::of(&frame);
     frame.extend_from_slice(&checksum.to_le_bytes());
     frame

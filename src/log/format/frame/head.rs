@@ -32,6 +32,16 @@ pub(in crate::log) fn may_start_with(head: &[u8]) -> bool {
     )
 }
 
+/// The first position in `block` where a frame may start. Unused space is all zeros, which can't be
+/// a length prefix, so it is skipped a word at a time.
+pub(in crate::log) fn find_head(block: &[u8]) -> Option<usize> {
+    const WORD: usize = PREFIX_BYTES as usize;
+    let n_zeros = WORD * block.chunks_exact(WORD).take_while(|word| **word == [0; WORD]).count();
+    let skipped = n_zeros.saturating_sub(WORD - 1);
+    let found = block[skipped..].windows(HEAD_BYTES).position(may_start_with);
+    found.map(|at| skipped + at)
+}
+
 /// The longest frame of a tombstone, which has only numeric fields and no batch fields.
 pub(in crate::log) const MAX_TOMBSTONE_BYTES: u64 = PREFIX_BYTES + 11 + 11 + 6 + 9 + 6 + 5;
 

@@ -30,13 +30,16 @@ pub(in crate::log) struct Expansion {
     pub(in crate::log) frames: Vec<u8>,
 }
 
-impl Expansion {
-    pub(super) fn of(stored: &StoredFrame<'_>) -> Result<Expansion, CorruptReason> {
-        let plain = decompress(&stored.batch.summary, stored.compressed)?;
-        Expansion::of_plain(stored, &plain).map_err(|_| MISMATCH)
+impl StoredFrame<'_> {
+    /// Decompresses the records, and encodes a frame for each.
+    pub(in crate::log) fn expand(&self) -> Result<Expansion, CorruptReason> {
+        let plain = decompress(&self.batch.summary, self.compressed)?;
+        Expansion::of(self, &plain).map_err(|_| MISMATCH)
     }
+}
 
-    fn of_plain(stored: &StoredFrame<'_>, plain: &[u8]) -> Parsed<Expansion> {
+impl Expansion {
+    fn of(stored: &StoredFrame<'_>, plain: &[u8]) -> Parsed<Expansion> {
         let summary = &stored.batch.summary;
         let n_records = summary.n_records as usize;
         let mut frames = Vec::with_capacity(plain.len() + n_records * EXPECTED_GROWTH_BYTES);

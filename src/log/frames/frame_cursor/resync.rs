@@ -4,7 +4,6 @@ use std::io;
 
 use super::{FrameCursor, RecordPosition};
 use crate::log::format::frame::{self, PREFIX_BYTES, VALUE_HEAD_BYTES};
-use crate::log::format::frame_search::find_head;
 use crate::log::frames::frame_error::{FrameError, if_intact};
 use crate::log::frames::frame_summary::FrameSummary;
 use crate::log::index::Index;
@@ -171,7 +170,7 @@ impl FrameCursor {
                 // The file was truncated meanwhile, and has nothing here.
                 return Ok(None);
             };
-            if let Some(at) = find_head(block) {
+            if let Some(at) = frame::find_head(block) {
                 return Ok(Some(position + at as u64));
             }
             position += (n_bytes - frame::HEAD_BYTES + 1) as u64;

@@ -3,13 +3,10 @@
 use crate::log::format::columns::{self, Columns};
 use crate::log::format::pack::{BlockHeader, BlockKind, MALFORMED_PACK, split_frame};
 use crate::log::format::record::RecordRef;
-use crate::log::format::stored_batch::StoredFrame;
+use crate::log::format::stored_batch::{CHECKSUM_FIELD_BYTES, StoredFrame};
 use crate::log::format::{compression, frame};
 use crate::log::frames::expansion_cache::ExpansionKey;
 use crate::log::types::{CorruptReason, Offset};
-
-/// The checksum with its tag, which follows the data of a block.
-const CHECKSUM_FIELD_BYTES: usize = 5;
 
 /// Where a block should begin, and its first offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
