@@ -542,12 +542,8 @@ fn is_unfinished(name: &str) -> bool {
 
 fn note(segments: &mut BTreeMap<Offset, SegmentFiles>, name: FileName) {
     let (FileName::Store(base) | FileName::Index(base)) = name;
-    let whole = SegmentFiles::whole(base);
-    let files = segments.entry(base).or_insert(SegmentFiles {
-        has_store: false,
-        has_index: false,
-        ..whole
-    });
+    let missing = SegmentFiles { base, has_store: false, has_index: false, next_base: None };
+    let files = segments.entry(base).or_insert(missing);
     match name {
         FileName::Store(_) => files.has_store = true,
         FileName::Index(_) => files.has_index = true,

@@ -37,15 +37,6 @@ impl Mapping {
         u32::from_be(self.word(word).load(Ordering::Acquire))
     }
 
-    /// Stores word `word`, which is big-endian in the file.
-    ///
-    /// # Panics
-    /// If the mapping is shorter.
-    #[inline]
-    pub fn store(&self, word: usize, value: u32) {
-        self.word(word).store(value.to_be(), Ordering::Release);
-    }
-
     /// Stores `bytes` from word `first` on, beginning with the last word. Panics if the mapping is shorter.
     #[inline]
     pub(in crate::log) fn store_backwards(&self, first: usize, bytes: &[[u8; WORD_BYTES]]) {
@@ -127,7 +118,7 @@ mod tests {
         let file = tempfile::tempfile().expect("a file");
         file.set_len(8192).expect("a length");
         let mapping = Mapping::File(MappedFile::new(&file, 4096, 4096, true).expect("a mapping"));
-        mapping.store(1, 0x0102_0304);
+        mapping.store_backwards(1, &[[1, 2, 3, 4]]);
         mapping.release(1024);
         assert_eq!(mapping.load(1), 0x0102_0304);
         let mut bytes = [0; 8];

@@ -33,8 +33,7 @@ pub(in crate::log) struct WriterLock {
 impl WriterLock {
     /// Locks a log that may have no segment yet; see [`WriterLock::cover`].
     pub(in crate::log) fn take(dir: &LogDir) -> Result<WriterLock, LogError> {
-        let locked = with_retries(|| dir.try_lock(LockKind::Exclusive))?;
-        let locked = locked.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })?;
+        let locked = with_retries(dir, || dir.try_lock(LockKind::Exclusive))?;
         let needs_store = dir.fs.needs_file_lock(&dir.path);
         let needs_store = needs_store.map_err(|error| LogError::io("stat", &dir.path, error))?;
         let mut lock = WriterLock { stores: Vec::new(), needs_store, dir: locked };
@@ -127,14 +126,13 @@ impl WriterLock {
             Err(error) if error.kind() == ErrorKind::Unsupported => Ok(Some(DirLock::new(()))),
             locked => locked.map_err(|error| LogError::io("lock", path, error)),
         };
-        with_retries(lock)?.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })
+        with_retries(dir, lock)
     }
 }
 
 /// Keeps writers of the log out, but not others who do the same.
 pub(in crate::log) fn exclude_writers(dir: &LogDir) -> Result<DirLock, LogError> {
-    let locked = with_retries(|| dir.try_lock(LockKind::Shared))?;
-    locked.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })
+    with_retries(dir, || dir.try_lock(LockKind::Shared))
 }
 
 fn oldest_store(dir: &LogDir) -> Result<Option<Offset>, LogError> {
@@ -142,15 +140,16 @@ fn oldest_store(dir: &LogDir) -> Result<Option<Offset>, LogError> {
     Ok(segments.iter().find(|files| files.has_store).map(|files| files.base))
 }
 
-/// Retries briefly. `None` if another holder keeps the lock.
+/// Retries briefly. Fails with `InUse` if another holder keeps the lock.
 fn with_retries(
+    dir: &LogDir,
     mut lock: impl FnMut() -> Result<Option<DirLock>, LogError>,
-) -> Result<Option<DirLock>, LogError> {
+) -> Result<DirLock, LogError> {
     for _ in 1..ATTEMPTS {
         if let Some(locked) = lock()? {
-            return Ok(Some(locked));
+            return Ok(locked);
         }
         thread::sleep(RETRY);
     }
-    lock()
+    lock()?.ok_or_else(|| LogError::InUse { dir: dir.path.clone() })
 }

@@ -74,8 +74,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of [`FileSystem::create_dir`]; `PermissionDenied` if it can't be given to the owner.
-    fn create_dir_for(&self, log: &Path, dir: &Path, is_private: bool) -> io::Result<()> {
-        let _ = (log, is_private);
+    fn create_dir_for(&self, _log: &Path, dir: &Path, _is_private: bool) -> io::Result<()> {
         self.create_dir(dir)
     }
     /// Whether `path` is a directory.
@@ -87,8 +86,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `stat`.
-    fn is_mount_point(&self, dir: &Path) -> io::Result<bool> {
-        let _ = dir;
+    fn is_mount_point(&self, _dir: &Path) -> io::Result<bool> {
         Ok(false)
     }
     /// The absolute path of an existing file or directory, with all links resolved.
@@ -100,8 +98,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `readlink`; `InvalidInput` if `path` isn't a link.
-    fn read_link(&self, path: &Path) -> io::Result<PathBuf> {
-        let _ = path;
+    fn read_link(&self, _path: &Path) -> io::Result<PathBuf> {
         Err(ErrorKind::InvalidInput.into())
     }
     /// The names in a directory, in any order.
@@ -129,16 +126,14 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     /// Announces that a file which may be large is about to be removed or replaced. Once that is durable, the log calls
     /// the result, which may then free the file's blocks gradually. By default the removal frees them.
-    fn prepare_removal(&self, path: &Path) -> Option<Box<dyn FnOnce()>> {
-        let _ = path;
+    fn prepare_removal(&self, _path: &Path) -> Option<Box<dyn FnOnce()>> {
         None
     }
     /// Removes an empty directory. Only named logs and cluster nodes need it.
     ///
     /// # Errors
     /// The errors of `rmdir`.
-    fn remove_dir(&self, dir: &Path) -> io::Result<()> {
-        let _ = dir;
+    fn remove_dir(&self, _dir: &Path) -> io::Result<()> {
         Err(ErrorKind::Unsupported.into())
     }
     /// Renames a file. A file with the new name is replaced.
@@ -156,8 +151,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `statfs`.
-    fn needs_file_lock(&self, dir: &Path) -> io::Result<bool> {
-        let _ = dir;
+    fn needs_file_lock(&self, _dir: &Path) -> io::Result<bool> {
         Ok(false)
     }
     /// Locks a file for writing, without waiting. `None` if another holder is in the way. Only
@@ -165,8 +159,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `open` and `flock`.
-    fn lock_file(&self, file: &Path) -> io::Result<Option<DirLock>> {
-        let _ = file;
+    fn lock_file(&self, _file: &Path) -> io::Result<Option<DirLock>> {
         Err(ErrorKind::Unsupported.into())
     }
 
@@ -181,8 +174,7 @@ pub trait FileSystem: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `flock`.
-    fn share_lock(&self, lock: &DirLock) -> io::Result<()> {
-        let _ = lock;
+    fn share_lock(&self, _lock: &DirLock) -> io::Result<()> {
         Ok(())
     }
 }
@@ -207,8 +199,7 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     }
     /// Whether `path` is known to lead to this file, or the file system provides no identities. A log asks after each
     /// sync, so this has to be cheap.
-    fn is_at(&self, path: &Path) -> bool {
-        let _ = path;
+    fn is_at(&self, _path: &Path) -> bool {
         true
     }
     /// Whether the file has more than one name, as after `cp -al`. The log then continues in a file of its own.
@@ -243,8 +234,7 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `fallocate`.
-    fn reserve_ahead(&self, end: u64) -> io::Result<()> {
-        let _ = end;
+    fn reserve_ahead(&self, _end: u64) -> io::Result<()> {
         Err(ErrorKind::Unsupported.into())
     }
     /// The free space of the file's disk, if that is known. A log reserves only a small part of it ahead.
@@ -256,8 +246,7 @@ pub trait StorageFile: fmt::Debug + Send + Sync {
     ///
     /// # Errors
     /// The errors of `posix_fadvise`.
-    fn evict(&self, range: Range<u64>) -> io::Result<()> {
-        let _ = range;
+    fn evict(&self, _range: Range<u64>) -> io::Result<()> {
         Err(ErrorKind::Unsupported.into())
     }
     /// Makes the content durable.
