@@ -1,6 +1,6 @@
 //! The stored features: what a disk or a bucket may have that older releases can't read.
 //!
-//! A new feature is a variant of [`StoredFeature`], its row in `TABLE`, and its gate in `GATES`.
+//! A new feature is a variant of [`StoredFeature`], with its rows in `FLAGS` and `MARKS`, and its gate in `GATES`.
 
 use std::fmt;
 use std::ops::RangeBounds;
@@ -28,14 +28,6 @@ pub(crate) enum StoredFeature {
     Access,
     /// Packs may have blocks in columns, on the disk or in the bucket.
     ColumnBlocks,
-}
-
-struct Row {
-    feature: StoredFeature,
-    /// `None` if other fields of the catalog show the feature.
-    flag: Option<Flag>,
-    /// `None` unless the feature is put into use by `Change::Use`.
-    mark: Option<Mark>,
 }
 
 /// The fields that say that a feature is in use, in the catalog's first item and in a node's checkpoint.
@@ -73,52 +65,33 @@ pub(super) const GATES: &[Gate] = &[Gate {
     waiting: "compressed records take more space",
 }];
 
-/// The rows are in the order of the variants, and their flags in the order of their fields. Flags and marks outlive a
-/// gate: servers act on them, and they make an older program reject a directory instead of misreading it.
-const TABLE: &[Row] = &[
-    Row {
-        feature: StoredFeature::ExactLogStart,
-        flag: Some(Flag { catalog: 10, checkpoint: 13 }),
-        mark: None,
-    },
-    Row {
-        feature: StoredFeature::ForeignCursors,
-        flag: Some(Flag { catalog: 11, checkpoint: 14 }),
-        mark: None,
-    },
-    Row {
-        feature: StoredFeature::CompressedBatches,
-        flag: Some(Flag { catalog: 12, checkpoint: 15 }),
-        mark: Some(Mark { tail: 6, command: 16 }),
-    },
-    Row {
-        feature: StoredFeature::UncompressedBatches,
-        flag: Some(Flag { catalog: 15, checkpoint: 18 }),
-        mark: Some(Mark { tail: 19, command: 21 }),
-    },
-    Row {
-        feature: StoredFeature::SmallBatches,
-        flag: Some(Flag { catalog: 16, checkpoint: 19 }),
-        mark: Some(Mark { tail: 20, command: 22 }),
-    },
-    Row { feature: StoredFeature::StagedLogs, flag: None, mark: None },
-    Row { feature: StoredFeature::Replacements, flag: None, mark: None },
-    Row {
-        feature: StoredFeature::SwapEnds,
-        flag: Some(Flag { catalog: 17, checkpoint: 20 }),
-        mark: None,
-    },
-    Row { feature: StoredFeature::Access, flag: None, mark: None },
-    Row {
-        feature: StoredFeature::ColumnBlocks,
-        flag: Some(Flag { catalog: 19, checkpoint: 22 }),
-        mark: Some(Mark { tail: 25, command: 26 }),
-    },
+/// All features, with their flags in the order of their fields. A feature has none if other fields of the catalog show
+/// it. Flags and marks outlive a gate: servers act on them, and they make an older program reject a directory instead
+/// of misreading it.
+const FLAGS: &[(StoredFeature, Option<Flag>)] = &[
+    (StoredFeature::ExactLogStart, Some(Flag { catalog: 10, checkpoint: 13 })),
+    (StoredFeature::ForeignCursors, Some(Flag { catalog: 11, checkpoint: 14 })),
+    (StoredFeature::CompressedBatches, Some(Flag { catalog: 12, checkpoint: 15 })),
+    (StoredFeature::UncompressedBatches, Some(Flag { catalog: 15, checkpoint: 18 })),
+    (StoredFeature::SmallBatches, Some(Flag { catalog: 16, checkpoint: 19 })),
+    (StoredFeature::StagedLogs, None),
+    (StoredFeature::Replacements, None),
+    (StoredFeature::SwapEnds, Some(Flag { catalog: 17, checkpoint: 20 })),
+    (StoredFeature::Access, None),
+    (StoredFeature::ColumnBlocks, Some(Flag { catalog: 19, checkpoint: 22 })),
+];
+
+/// The marks of the features that `Change::Use` puts into use, in the order of their fields.
+const MARKS: &[(StoredFeature, Mark)] = &[
+    (StoredFeature::CompressedBatches, Mark { tail: 6, command: 16 }),
+    (StoredFeature::UncompressedBatches, Mark { tail: 19, command: 21 }),
+    (StoredFeature::SmallBatches, Mark { tail: 20, command: 22 }),
+    (StoredFeature::ColumnBlocks, Mark { tail: 25, command: 26 }),
 ];
 
 impl StoredFeature {
     pub(super) fn all() -> impl Iterator<Item = StoredFeature> {
-        TABLE.iter().map(|row| row.feature)
+        FLAGS.iter().map(|(feature, _)| *feature)
     }
 
     /// The feature that a stored batch of this kind needs.
@@ -130,19 +103,14 @@ impl StoredFeature {
         }
     }
 
-    fn row(self) -> &'static Row {
-        let row = &TABLE[self as usize];
-        debug_assert_eq!(row.feature, self, "a feature would be stored as another one");
-        row
-    }
-
     /// `None` if the feature may always be stored.
     pub(crate) fn gate(self) -> Option<Gate> {
         GATES.iter().copied().find(|gate| gate.feature == self)
     }
 
     pub(crate) fn mark(self) -> Mark {
-        self.row().mark.expect("`Change::Use` names only features that have a mark")
+        let row = MARKS.iter().find(|(feature, _)| *feature == self);
+        row.expect("`Change::Use` names only features that have a mark").1
     }
 
     /// Reads the mark that a message continues with, if there is one. `field_of` chooses the kind of message.
@@ -150,11 +118,9 @@ impl StoredFeature {
         message: &mut MessageReader<'_>,
         field_of: fn(Mark) -> u8,
     ) -> Result<Option<StoredFeature>, DecodeError> {
-        for row in TABLE {
-            if let Some(mark) = row.mark
-                && message.flag(field_of(mark))?
-            {
-                return Ok(Some(row.feature));
+        for &(feature, mark) in MARKS {
+            if message.flag(field_of(mark))? {
+                return Ok(Some(feature));
             }
         }
         Ok(None)
@@ -216,6 +182,6 @@ fn flags_in(
     field_of: fn(Flag) -> u8,
     fields: impl RangeBounds<u8>,
 ) -> impl Iterator<Item = (StoredFeature, u8)> {
-    let flags = TABLE.iter().filter_map(move |row| Some((row.feature, field_of(row.flag?))));
+    let flags = FLAGS.iter().filter_map(move |&(feature, flag)| Some((feature, field_of(flag?))));
     flags.filter(move |(_, field)| fields.contains(field))
 }
