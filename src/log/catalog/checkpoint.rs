@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::codec;
+use super::codec::{self, LastFields};
 use super::state::Catalog;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::{
@@ -13,6 +13,14 @@ use crate::log::raft::{Boundary, RaftDir};
 use crate::log::types::{EntryId, LogError, LogId, Offset};
 
 const KIND: FileKind = FileKind::Checkpoint;
+
+const LAST_FIELDS: LastFields = LastFields {
+    transactions: 11,
+    bucket: 12,
+    flag: |flag| flag.checkpoint,
+    baselines: 16,
+    access: 21,
+};
 
 /// The state of a node after an entry. It is also the Raft snapshot: the records are copied separately.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,9 +112,7 @@ impl Checkpoint {
             message.number(9, self.is_installed.into());
 
             codec::write_groups(message, 10, &self.catalog);
-            codec::transactions::write_states(message, 11, &self.catalog);
-            codec::write_bucket(message, 12, &self.catalog);
-            codec::write_features(message, |flag| flag.checkpoint, 16, 21, &self.catalog);
+            LAST_FIELDS.write(message, &self.catalog);
         })
     }
 
@@ -150,9 +156,7 @@ fn read(message: &mut MessageReader<'_>) -> Result<Checkpoint, DecodeError> {
         is_installed: message.flag(9)?,
         catalog: {
             let catalog = codec::read_groups(message, 10, catalog)?;
-            let catalog = codec::transactions::read_states(message, 11, catalog)?;
-            let catalog = codec::read_bucket(message, 12, catalog)?;
-            Arc::new(codec::read_features(message, |flag| flag.checkpoint, 16, 21, catalog)?)
+            Arc::new(LAST_FIELDS.read(message, catalog)?)
         },
     };
 

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::ops::RangeBounds;
 use std::sync::Arc;
 
-use self::transactions::{read_states, write_states};
+use self::transactions::{read_state, write_state};
 use super::access;
 use super::baseline::Baselines;
 use super::bucket::{BucketState, Eviction};
@@ -49,21 +49,24 @@ const SWAP_END_FIELD: u8 = 19;
 /// The field after the staged logs that says whether any has ever been a replacement.
 const HAD_REPLACEMENTS_FIELD: u8 = 4;
 
-/// The field with the state of the server's bucket.
-const BUCKET_FIELD: u8 = 9;
-
-/// The field with the baselines, which also says that packs may have counts. The next one has the staged logs, and
-/// also says that there have been some.
-const BASELINES_FIELD: u8 = 13;
-
-/// The field with the ACL rules and users, which also says that there have been some. It lies among the flags.
-const ACCESS_FIELD: u8 = 18;
-
-/// The field with the catalog's transactional ids.
-const TRANSACTIONS_FIELD: u8 = 8;
-
 /// The field with the catalog's id. Field 6 is left out, because it has the changes in an item of the tail.
 const CLUSTER_ID_FIELD: u8 = 7;
+
+/// The fields with which both the catalog's first item and a node's checkpoint end. Each numbers them in its own way.
+pub(super) struct LastFields {
+    pub(super) transactions: u8,
+    pub(super) bucket: u8,
+    /// The flags of the stored features. The baselines and the access table lie among them.
+    pub(super) flag: fn(Flag) -> u8,
+    /// This field also says that packs may have counts. The next one has the staged logs, and also says that there
+    /// have been some.
+    pub(super) baselines: u8,
+    /// The field with the ACL rules and users, which also says that there have been some.
+    pub(super) access: u8,
+}
+
+const LAST_FIELDS: LastFields =
+    LastFields { transactions: 8, bucket: 9, flag: |flag| flag.catalog, baselines: 13, access: 18 };
 
 /// The field in which a setting is stored.
 const fn field_of(key: SettingKey) -> u8 {
@@ -93,56 +96,58 @@ pub(in crate::log) fn encode(catalog: &Catalog) -> Result<Vec<u8>, LogError> {
         message.repeated(4, catalog.deleted(), |message, id| message.fixed_64(1, id.0));
         write_groups(message, 5, catalog);
         message.optional_number(CLUSTER_ID_FIELD, catalog.cluster_id);
-        write_states(message, TRANSACTIONS_FIELD, catalog);
-        write_bucket(message, BUCKET_FIELD, catalog);
-        write_features(message, |flag| flag.catalog, BASELINES_FIELD, ACCESS_FIELD, catalog);
+        LAST_FIELDS.write(message, catalog);
     })
 }
 
-/// Writes the flags of the stored features. The baselines and the staged logs lie among them, in two adjacent fields,
-/// and so do the ACL rules and users.
-pub(super) fn write_features(
-    message: &mut MessageWriter,
-    field_of: fn(Flag) -> u8,
-    baselines_field: u8,
-    access_field: u8,
-    catalog: &Catalog,
-) {
-    catalog.features.write(message, field_of, ..baselines_field);
-    if let Some(baselines) = &catalog.baselines {
-        message.bytes(baselines_field, &baselines.encode());
-    }
-    write_staged(message, baselines_field + 1, catalog);
-    catalog.features.write(message, field_of, baselines_field..access_field);
-    if catalog.features.contains(StoredFeature::Access) {
-        message.message(access_field, |it| access::codec::write_table(it, &catalog.access));
-    }
-    catalog.features.write(message, field_of, access_field..);
-}
+impl LastFields {
+    pub(super) fn write(&self, message: &mut MessageWriter, catalog: &Catalog) {
+        for (id, state) in catalog.transactions_after("") {
+            message.message(self.transactions, |message| write_state(message, id, Some(state)));
+        }
+        if let Some(bucket) = &catalog.bucket {
+            message.message(self.bucket, |message| bucket.write(message));
+        }
 
-/// Adds what [`write_features`] has written to the catalog.
-pub(super) fn read_features(
-    message: &mut MessageReader<'_>,
-    field_of: fn(Flag) -> u8,
-    baselines_field: u8,
-    access_field: u8,
-    mut catalog: Catalog,
-) -> Result<Catalog, DecodeError> {
-    let flagged = catalog.features.read(message, field_of, ..baselines_field)?;
-    let foreign = StoredFeature::ForeignCursors;
-    if catalog.features.contains(foreign) && !flagged.contains(foreign) {
-        return Err(MALFORMED);
+        catalog.features.write(message, self.flag, ..self.baselines);
+        if let Some(baselines) = &catalog.baselines {
+            message.bytes(self.baselines, &baselines.encode());
+        }
+        write_staged(message, self.baselines + 1, catalog);
+        catalog.features.write(message, self.flag, self.baselines..self.access);
+        if catalog.features.contains(StoredFeature::Access) {
+            message.message(self.access, |it| access::codec::write_table(it, &catalog.access));
+        }
+        catalog.features.write(message, self.flag, self.access..);
     }
 
-    catalog.baselines = message.message(baselines_field, Baselines::read)?;
-    let mut catalog = read_staged(message, baselines_field + 1, catalog)?;
-    catalog.features.read(message, field_of, baselines_field..access_field)?;
-    if let Some(access) = message.message(access_field, access::codec::read_table)? {
-        catalog.features.insert(StoredFeature::Access);
-        catalog.access = Arc::new(access);
+    /// Adds what [`LastFields::write`] has written to the catalog.
+    pub(super) fn read(
+        &self,
+        message: &mut MessageReader<'_>,
+        mut catalog: Catalog,
+    ) -> Result<Catalog, DecodeError> {
+        for (id, state) in sorted(message.repeated(self.transactions, read_state)?)? {
+            catalog.put_transaction(&id, Some(state.ok_or(MALFORMED)?));
+        }
+        catalog.bucket = message.message(self.bucket, BucketState::read)?.map(Arc::new);
+
+        let flagged = catalog.features.read(message, self.flag, ..self.baselines)?;
+        let foreign = StoredFeature::ForeignCursors;
+        if catalog.features.contains(foreign) && !flagged.contains(foreign) {
+            return Err(MALFORMED);
+        }
+
+        catalog.baselines = message.message(self.baselines, Baselines::read)?;
+        let mut catalog = read_staged(message, self.baselines + 1, catalog)?;
+        catalog.features.read(message, self.flag, self.baselines..self.access)?;
+        if let Some(access) = message.message(self.access, access::codec::read_table)? {
+            catalog.features.insert(StoredFeature::Access);
+            catalog.access = Arc::new(access);
+        }
+        catalog.features.read(message, self.flag, self.access..)?;
+        Ok(catalog)
     }
-    catalog.features.read(message, field_of, access_field..)?;
-    Ok(catalog)
 }
 
 fn write_staged(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -180,20 +185,9 @@ fn read_staged(
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
 }
 
-pub(super) fn write_bucket(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
-    if let Some(bucket) = &catalog.bucket {
-        message.message(field, |message| bucket.write(message));
-    }
-}
-
-/// Adds the state of the bucket in a field to the catalog.
-pub(super) fn read_bucket(
-    message: &mut MessageReader<'_>,
-    field: u8,
-    mut catalog: Catalog,
-) -> Result<Catalog, DecodeError> {
-    catalog.bucket = message.message(field, BucketState::read)?.map(Arc::new);
-    Ok(catalog)
+/// Rejects the entries of a repeated field unless their keys ascend.
+fn sorted<T>(entries: Vec<(String, T)>) -> Result<Vec<(String, T)>, DecodeError> {
+    entries.is_sorted_by(|one, next| one.0 < next.0).then_some(entries).ok_or(MALFORMED)
 }
 
 pub(super) fn write_groups(message: &mut MessageWriter, field: u8, catalog: &Catalog) {
@@ -222,11 +216,7 @@ pub(super) fn read_groups(
     field: u8,
     mut catalog: Catalog,
 ) -> Result<Catalog, DecodeError> {
-    let groups = message.repeated(field, read_group)?;
-    if !groups.is_sorted_by(|one, next| one.0 < next.0) {
-        return Err(MALFORMED);
-    }
-    for (name, state) in groups {
+    for (name, state) in sorted(message.repeated(field, read_group)?)? {
         catalog.put_group(&name, Some(state.ok_or(MALFORMED)?));
     }
     Ok(catalog)
@@ -276,9 +266,7 @@ pub(in crate::log) fn read_definition(
     let n_replicas = u16::try_from(message.number(1)?).map_err(|_| MALFORMED)?;
     let texts = message
         .repeated(2, |message| Ok((message.text(1)?.to_owned(), message.text(2)?.to_owned())))?;
-    let is_valid = texts.is_sorted_by(|one, next| one.0 < next.0);
-    let n_replicas = (n_replicas > 0).then_some(n_replicas);
-    let mut definition = is_valid.then(|| Definition::new(n_replicas, texts)).ok_or(MALFORMED)?;
+    let mut definition = Definition::new((n_replicas > 0).then_some(n_replicas), sorted(texts)?);
     let to_codec = |number| BatchCodec::with_number(number).ok_or(DecodeError::Newer);
     definition.producer_codec = message.optional_number(3)?.map(to_codec).transpose()?;
     Ok(definition)
@@ -319,9 +307,7 @@ pub(in crate::log) fn decode(message: &[u8]) -> Result<Catalog, DecodeError> {
         let deleted = message.repeated(4, |message| message.fixed_64(1).map(LogId))?;
         let mut catalog = read_groups(message, 5, catalog_of(logs, deleted)?)?;
         catalog.cluster_id = message.optional_number(CLUSTER_ID_FIELD)?;
-        let catalog = read_states(message, TRANSACTIONS_FIELD, catalog)?;
-        let catalog = read_bucket(message, BUCKET_FIELD, catalog)?;
-        read_features(message, |flag| flag.catalog, BASELINES_FIELD, ACCESS_FIELD, catalog)
+        LAST_FIELDS.read(message, catalog)
     })
 }
 

@@ -12,9 +12,7 @@ type Decoded<T> = Result<T, DecodeError>;
 
 pub(in crate::log) fn write_table(message: &mut MessageWriter, access: &StoredAccess) {
     write_rules(message, 1, access.rules());
-    for (name, user) in access.users() {
-        message.message(2, |message| write_user(message, name, Some(user)));
-    }
+    message.repeated(2, access.users(), |it, (name, user)| write_user(it, name, Some(user)));
 }
 
 pub(in crate::log) fn read_table(message: &mut MessageReader<'_>) -> Decoded<StoredAccess> {
@@ -34,15 +32,13 @@ pub(in crate::log) fn read_table(message: &mut MessageReader<'_>) -> Decoded<Sto
 }
 
 pub(in crate::log) fn write_edits(message: &mut MessageWriter, edits: &[AccessEdit]) {
-    for edit in edits {
-        message.message(1, |message| match edit {
-            AccessEdit::AddRule(rule) => write_rules(message, 1, [rule]),
-            AccessEdit::DeleteRule(rule) => write_rules(message, 2, [rule]),
-            AccessEdit::SetUser(name, user) => {
-                message.message(3, |message| write_user(message, name, user.as_ref()));
-            }
-        });
-    }
+    message.repeated(1, edits, |message, edit| match edit {
+        AccessEdit::AddRule(rule) => write_rules(message, 1, [rule]),
+        AccessEdit::DeleteRule(rule) => write_rules(message, 2, [rule]),
+        AccessEdit::SetUser(name, user) => {
+            message.message(3, |message| write_user(message, name, user.as_ref()));
+        }
+    });
 }
 
 pub(in crate::log) fn read_edits(message: &mut MessageReader<'_>) -> Decoded<Vec<AccessEdit>> {
@@ -158,12 +154,8 @@ impl AccessChange {
         let mut message = MessageWriter::default();
         match self {
             AccessChange::AddRules(rules) => write_rules(&mut message, 1, rules),
-            AccessChange::DeleteRules(filters) => {
-                filters.iter().for_each(|filter| message.message(2, |it| write_filter(it, filter)));
-            }
-            AccessChange::AlterUsers(users) => {
-                users.iter().for_each(|user| message.message(3, |it| write_user_change(it, user)));
-            }
+            AccessChange::DeleteRules(filters) => message.repeated(2, filters, write_filter),
+            AccessChange::AlterUsers(users) => message.repeated(3, users, write_user_change),
         }
         message.into_bytes()
     }

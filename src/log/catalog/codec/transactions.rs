@@ -5,7 +5,6 @@ use std::iter;
 use std::sync::Arc;
 
 use crate::log::catalog::cursor::Cursor;
-use crate::log::catalog::state::Catalog;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
 };
@@ -15,33 +14,6 @@ use crate::log::types::{LogId, Offset};
 
 /// A transactional id, and its state unless it is removed.
 type IdState = (String, Option<Arc<TransactionState>>);
-
-/// Writes all transactional ids of a catalog into a repeated field.
-pub(in crate::log::catalog) fn write_states(
-    message: &mut MessageWriter,
-    field: u8,
-    catalog: &Catalog,
-) {
-    for (id, state) in catalog.transactions_after("") {
-        message.message(field, |message| write_state(message, id, Some(state)));
-    }
-}
-
-/// Adds the transactional ids in a repeated field to the catalog.
-pub(in crate::log::catalog) fn read_states(
-    message: &mut MessageReader<'_>,
-    field: u8,
-    mut catalog: Catalog,
-) -> Result<Catalog, DecodeError> {
-    let states = message.repeated(field, read_state)?;
-    if !states.is_sorted_by(|one, next| one.0 < next.0) {
-        return Err(MALFORMED);
-    }
-    for (id, state) in states {
-        catalog.put_transaction(&id, Some(state.ok_or(MALFORMED)?));
-    }
-    Ok(catalog)
-}
 
 pub(in crate::log) fn write_state(
     message: &mut MessageWriter,
