@@ -315,12 +315,7 @@ impl CatalogFile {
 
     fn fold_if(&self, is_needed: fn(&Version) -> bool) -> Result<(), LogError> {
         let version = self.refresh(&mut self.seen.lock())?;
-        if !version.as_ref().is_some_and(is_needed) {
-            return Ok(());
-        }
-        let mut transaction = self.begin()?;
-        let catalog = transaction.catalog();
-        transaction.write(catalog, None)
+        if version.as_ref().is_some_and(is_needed) { self.update(|_| {}) } else { Ok(()) }
     }
 
     /// Makes the file durable as it is now, whoever has written it. A killed process may have replaced it without

@@ -308,12 +308,8 @@ impl LogsFolder {
         if !self.exists()? {
             return Ok(Vec::new());
         }
-        let path = self.deleted_path();
-        let Some(file) = self.dir.open_if_there(&path)? else { return Ok(Vec::new()) };
-        let mut bytes = vec![0; MAX_IDS * LINE_BYTES];
-        let n_read = fs::read_full(&*file, &mut bytes, 0);
-        let n_read = n_read.map_err(|error| LogError::io("read", &path, error))?;
-        Ok(bytes[..n_read].chunks(LINE_BYTES).filter_map(parse_line).collect())
+        let bytes = self.dir.read_if_there(&self.deleted_path(), (MAX_IDS * LINE_BYTES) as u64)?;
+        Ok(bytes.unwrap_or_default().chunks(LINE_BYTES).filter_map(parse_line).collect())
     }
 }
 

@@ -27,6 +27,7 @@ pub(crate) struct GroupReader<'a> {
 }
 
 /// The partitions of a topic, as a group without offsets sees them.
+#[derive(Default)]
 struct UnreadTopic<'a> {
     partitions: BTreeMap<u32, (&'a LogEntry, GroupPartition)>,
     n_records: u64,
@@ -136,12 +137,7 @@ impl<'a> GroupReader<'a> {
 
 impl<'a> UnreadTopic<'a> {
     fn read(catalog: &'a Catalog, name: &LogName, offsets_of: OffsetsOf<'_>) -> UnreadTopic<'a> {
-        let mut topic = UnreadTopic {
-            partitions: BTreeMap::new(),
-            n_records: 0,
-            is_readable: true,
-            problem: None,
-        };
+        let mut topic = UnreadTopic { is_readable: true, ..UnreadTopic::default() };
         for log in catalog.logs_of_topic(name) {
             let offsets = offsets_of(log);
             topic.is_readable &= offsets.is_ok();

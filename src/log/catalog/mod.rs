@@ -63,8 +63,7 @@ pub(crate) use definition::{Definition, DefinitionChange, TimeRules};
 pub use entry::LogEntry;
 pub(crate) use feature::StoredFeature;
 pub(crate) use file::{CatalogFile, Changed};
-pub(super) use folder::AS_OF_FILE;
-pub(super) use folder::LogsFolder;
+pub(super) use folder::{AS_OF_FILE, LogsFolder};
 pub(crate) use group_lag::GroupReader;
 pub(crate) use group_status::{
     GroupMember, GroupPartition, GroupProtocol, GroupSummary, PartitionReset, TopicLag,

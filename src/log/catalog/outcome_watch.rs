@@ -85,15 +85,10 @@ impl EvictionWatch {
 impl LogStart for EvictionWatch {
     fn log_start(&self, first_readable: Offset) -> Result<Offset, LogError> {
         if first_readable == Offset(0) {
-            Ok(first_readable)
-        } else {
-            let entry = self.0.entry()?.unwrap_or_default();
-            Ok(entry
-                .eviction
-                .first_retained(first_readable)
-                .max(entry.deleted_to)
-                .min(first_readable))
+            return Ok(first_readable);
         }
+        let LogEntry { eviction, deleted_to, .. } = self.0.entry()?.unwrap_or_default();
+        Ok(eviction.first_retained(first_readable).max(deleted_to).min(first_readable))
     }
 
     fn evicted_end(&self) -> Result<Offset, LogError> {

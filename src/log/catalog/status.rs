@@ -136,16 +136,15 @@ impl LogSummary {
     }
 
     /// Adds the figures that lists leave out.
-    pub(crate) fn with_packs(self, packs: &PackStatus) -> LogSummary {
-        let mut log = self;
-        log.saved_bytes = packs.saved_bytes();
-        log.n_removed = packs.n_removed;
-        log.purged_to = packs.purged_to;
+    pub(crate) fn with_packs(mut self, packs: &PackStatus) -> LogSummary {
+        self.saved_bytes = packs.saved_bytes();
+        self.n_removed = packs.n_removed;
+        self.purged_to = packs.purged_to;
         // The summary of a plain log that was never packed stays equal to the one in a list.
-        if log.settings.compact {
-            log.clean_to = packs.clean_to.min(log.next);
+        if self.settings.compact {
+            self.clean_to = packs.clean_to.min(self.next);
         }
-        log
+        self
     }
 
     pub(crate) fn of_new(name: LogName, id: LogId, settings: LogSettings) -> LogSummary {
@@ -170,13 +169,10 @@ impl CursorStatus {
         next: Offset,
         gaps: &GapList,
     ) -> Result<Vec<CursorStatus>, crate::log::types::CatalogError> {
-        let cursors = match only {
-            Some(only) => vec![log.find_cursor(only)?],
-            None => log.cursors().collect(),
-        };
-        Ok(cursors
-            .into_iter()
-            .map(|cursor| CursorStatus::among(cursor.clone(), next, gaps))
-            .collect())
+        let status = |cursor: &Cursor| CursorStatus::among(cursor.clone(), next, gaps);
+        match only {
+            Some(only) => Ok(vec![status(log.find_cursor(only)?)]),
+            None => Ok(log.cursors().map(status).collect()),
+        }
     }
 }

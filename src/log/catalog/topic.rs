@@ -354,6 +354,16 @@ impl Catalog {
         !(has_compress_flag || has_compress_setting || is_limited)
     }
 
+    /// How the new packs of a log are written.
+    pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
+        PackLayout {
+            omits_count: false,
+            has_columns: self.uses(StoredFeature::ColumnBlocks),
+            n_halvings: PackLayout::halvings_for(|number| self.has_partition(log, number)),
+            ..PackLayout::default()
+        }
+    }
+
     fn do_producers_compress(&self, log: &LogEntry) -> bool {
         self.topic_entry(log).is_some_and(|first| {
             first.definition.producer_codec.is_some() && first.compression().follows_producers
@@ -415,18 +425,6 @@ impl LogSummary {
     pub(crate) fn with_waiting_retention(self, catalog: &Catalog) -> LogSummary {
         let waiting_retention = catalog.waiting_retention(&self.name, &self.settings);
         LogSummary { waiting_retention, ..self }
-    }
-}
-
-impl Catalog {
-    /// How the new packs of a log are written.
-    pub(crate) fn pack_layout(&self, log: &LogEntry) -> PackLayout {
-        PackLayout {
-            omits_count: false,
-            has_columns: self.uses(StoredFeature::ColumnBlocks),
-            n_halvings: PackLayout::halvings_for(|number| self.has_partition(log, number)),
-            ..PackLayout::default()
-        }
     }
 }
 

@@ -200,11 +200,8 @@ impl Catalog {
 
     /// The evicted records of a log. Costs no lookup on a server that doesn't evict.
     pub(crate) fn eviction(&self, name: &LogName) -> Eviction {
-        self.evicts()
-            .then(|| self.logs.get(name))
-            .flatten()
-            .map(|log| log.eviction)
-            .unwrap_or_default()
+        let log = if self.evicts() { self.logs.get(name) } else { None };
+        log.map(|log| log.eviction).unwrap_or_default()
     }
 
     /// The offset from which a log has to keep its aborts although their records have left the disk. A node that
@@ -570,11 +567,7 @@ impl Catalog {
 
     /// The live logs of the topics that these logs belong to.
     pub(crate) fn replaced_by(&self, logs: &[&LogEntry]) -> Vec<&LogEntry> {
-        let mut live = Vec::new();
-        for topic in topics_of(logs) {
-            live.extend(self.logs_of_topic(&topic));
-        }
-        live
+        topics_of(logs).iter().flat_map(|topic| self.logs_of_topic(topic)).collect()
     }
 
     /// A transaction would lose the records or the offsets that it has in this log, and commit all the same.
