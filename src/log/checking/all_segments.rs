@@ -1,7 +1,6 @@
 //! Checks the segments of a log, several at a time.
 
 use std::cmp::Reverse;
-use std::collections::VecDeque;
 use std::{mem, thread};
 
 use super::segment_check::{SegmentCheck, check_segment};
@@ -90,7 +89,7 @@ fn check_settled(
         }
 
         n_attempts += 1;
-        let is_intact = check.findings.is_empty()
+        let is_intact = check.records.findings.is_empty()
             && matches!(check.examined.state, SegmentState::Clean | SegmentState::Live);
         if is_intact || n_attempts == ATTEMPTS {
             return Ok(check);
@@ -131,11 +130,12 @@ fn check_each(
     check: impl Fn(SegmentFiles) -> Result<SegmentCheck, LogError> + Sync,
 ) -> Vec<Checked> {
     let n_threads = thread::available_parallelism().map_or(1, usize::from).min(segments.len());
-    let unchecked = Mutex::new(VecDeque::from(segments));
+    let unchecked = Mutex::new(segments.into_iter());
+    let next = || unchecked.lock().next();
     let checks = Mutex::new(Vec::new());
 
     let work = || {
-        while let Some(files) = pop(&unchecked) {
+        while let Some(files) = next() {
             if live_writer && is_covered(&checks.lock(), files) {
                 continue;
             }
@@ -169,8 +169,4 @@ fn is_covered(checks: &[Checked], files: SegmentFiles) -> bool {
     let recent = checks.iter().rev().take(16).filter_map(|(_, check)| check.as_ref().ok());
     let mut heads = recent.filter_map(|check| check.examined.pack.as_ref());
     heads.any(|head| (head.base..head.end).contains(&files.base))
-}
-
-fn pop(unchecked: &Mutex<VecDeque<SegmentFiles>>) -> Option<SegmentFiles> {
-    unchecked.lock().pop_front()
 }

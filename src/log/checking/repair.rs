@@ -212,10 +212,10 @@ struct Checked {
 /// damage.
 fn check(dir: &LogDir, catalog: Option<&Arc<CatalogFile>>) -> Result<Checked, LogError> {
     let checks = check_locked(dir)?;
-    let highest = checks.iter().filter_map(|check| check.highest_numbered);
+    let highest = checks.iter().filter_map(|check| check.records.highest_numbered);
     let highest = highest.max_by_key(|record| record.number);
     let mut unrepairable = findings_between_segments(dir, &checks);
-    let findings = checks.iter().flat_map(|check| &check.findings);
+    let findings = checks.iter().flat_map(|check| &check.records.findings);
     let has_no_step = |finding: &&Finding| {
         matches!(finding.kind, FindingKind::TimeWentBack | FindingKind::ImpossibleBatch)
     };

@@ -37,7 +37,7 @@ impl StoredLog {
     }
 }
 
-fn damaged(root: &LogDir, finding: String) -> LogError {
+pub(in crate::log) fn damaged(root: &LogDir, finding: String) -> LogError {
     LogError::NodeDamaged { dir: root.path.clone(), finding }
 }
 

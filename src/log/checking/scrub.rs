@@ -93,19 +93,14 @@ impl ScrubbedDir {
 
     /// Checks the file with the outcomes of a log's transactions, if there is one.
     pub(crate) fn check_outcomes(&self, log: &LogEntry) -> Result<Option<FileDamage>, LogError> {
-        match Outcomes::load(&self.folder.log_dir(&log.name, log.id)) {
-            Err(error)
-                if matches!(error, LogError::OutcomesDamaged { .. }) || error.is_disk_fault() =>
-            {
-                Ok(Some(FileDamage {
-                    segment: None,
-                    offsets: None,
-                    reason: error.to_string(),
-                    foreign: None,
-                }))
-            }
-            loaded => loaded.map(|_| None),
+        let Err(error) = Outcomes::load(&self.folder.log_dir(&log.name, log.id)) else {
+            return Ok(None);
+        };
+        if !matches!(error, LogError::OutcomesDamaged { .. }) && !error.is_disk_fault() {
+            return Err(error);
         }
+        let reason = error.to_string();
+        Ok(Some(FileDamage { segment: None, offsets: None, reason, foreign: None }))
     }
 
     /// The id and the name of the log in whose segment a read has failed, and the damage. `None` for any other error.
@@ -225,11 +220,8 @@ fn judge(report: &SegmentReport, segment: &SegmentInfo, path: &Path) -> SegmentV
         return damaged(base_offset, first.offsets.start..end, first.first.to_string());
     }
     if report.next() < next_offset {
-        return damaged(
-            base_offset,
-            report.next()..next_offset,
-            format!("{} lacks these records", path.display()),
-        );
+        let reason = format!("{} lacks these records", path.display());
+        return damaged(base_offset, report.next()..next_offset, reason);
     }
     if let SegmentState::StalePack { has_intact_outline: false } = report.state {
         let reason =

@@ -30,9 +30,16 @@ const PROGRESS_BYTES: u64 = 1 << 20;
 #[derive(Debug)]
 pub(in crate::log) struct SegmentCheck {
     pub(in crate::log) examined: SegmentReport,
+    pub(in crate::log) records: RecordsCheck,
+    /// The entries of a cluster's log.
+    pub(super) raft_entries: EntryOrder,
+}
+
+/// What the intact records of a segment have shown.
+#[derive(Debug, Default)]
+pub(in crate::log) struct RecordsCheck {
     pub(in crate::log) counts: Counts,
-    /// Findings that `examined` doesn't have: wrong index entries, timestamps and `unsynced`
-    /// fields.
+    /// Findings that the segment's report doesn't have: wrong index entries, timestamps and `unsynced` fields.
     pub(in crate::log) findings: Vec<Finding>,
     /// The number of further such findings, which aren't in `findings`.
     pub(in crate::log) n_unlisted: u64,
@@ -40,8 +47,6 @@ pub(in crate::log) struct SegmentCheck {
     pub(in crate::log) last_timestamp_us: Option<u64>,
     /// The first record with the highest number of a transaction.
     pub(in crate::log) highest_numbered: Option<NumberedRecord>,
-    /// The entries of a cluster's log.
-    pub(super) raft_entries: EntryOrder,
 }
 
 /// Numbers of intact records in a segment.
@@ -82,9 +87,7 @@ struct Checker<'a> {
     entries: Option<EntryReader>,
     index_name: String,
     store_name: String,
-    counts: Counts,
-    findings: Vec<Finding>,
-    n_unlisted: u64,
+    records: RecordsCheck,
     /// Index entries that don't lead to their record.
     wrong: EntryCount,
     /// Records without an index entry.
@@ -92,9 +95,6 @@ struct Checker<'a> {
     /// The error that ended the comparison with the index.
     index_error: Option<io::Error>,
     previous: Option<PreviousRecord>,
-    first_timestamp_us: Option<u64>,
-    last_timestamp_us: Option<u64>,
-    highest_numbered: Option<NumberedRecord>,
     /// `None` in a log that belongs to no cluster.
     raft_entries: Option<EntryOrder>,
 }
@@ -116,15 +116,15 @@ struct PreviousRecord {
 impl IntactVisitor for Checker<'_> {
     #[inline(always)]
     fn record(&mut self, record: &RecordRef<'_>) {
-        self.counts.n_records += 1;
-        self.counts.n_bytes += record.frame_bytes;
-        self.counts.n_unchecksummed += u64::from(record.checksum.is_none());
-        self.counts.n_lost += u64::from(record.record_type == TYPE_LOST);
+        self.records.counts.n_records += 1;
+        self.records.counts.n_bytes += record.frame_bytes;
+        self.records.counts.n_unchecksummed += u64::from(record.checksum.is_none());
+        self.records.counts.n_lost += u64::from(record.record_type == TYPE_LOST);
         // A call gets a copy of the record, so that its fields can otherwise stay in registers.
         if let Some(entries) = &mut self.raft_entries {
             entries.record(&{ *record });
         }
-        NumberedRecord::note_highest(&mut self.highest_numbered, record);
+        NumberedRecord::note_highest(&mut self.records.highest_numbered, record);
         self.check_time(record);
         self.check_unsynced(record);
         self.check_entry(RecordPosition { offset: record.offset, position: record.position });
@@ -133,15 +133,15 @@ impl IntactVisitor for Checker<'_> {
             unsynced: record.unsynced,
             is_tombstone: record.record_type == TYPE_LOST,
         });
-        if self.counts.n_bytes - self.n_reported >= PROGRESS_BYTES {
+        if self.records.counts.n_bytes - self.n_reported >= PROGRESS_BYTES {
             self.report_progress();
         }
     }
 
     fn successors(&mut self, first: Offset, positions: &[Position], end: Position) {
         let n_records = positions.len() as u64;
-        self.counts.n_records += n_records;
-        self.counts.n_bytes += positions.first().map_or(0, |start| end.0 - start.0);
+        self.records.counts.n_records += n_records;
+        self.records.counts.n_bytes += positions.first().map_or(0, |start| end.0 - start.0);
         if let Some(previous) = &mut self.previous {
             previous.offset = previous.offset.plus(n_records);
             previous.unsynced += n_records as u32;
@@ -155,7 +155,7 @@ impl IntactVisitor for Checker<'_> {
     }
 
     fn records_between(&mut self, offsets: Range<Offset>, position: Position) {
-        self.counts.n_records += offsets.end.since(offsets.start);
+        self.records.counts.n_records += offsets.end.since(offsets.start);
         for offset in offsets.start.0..offsets.end.0 {
             self.check_entry(RecordPosition { offset: Offset(offset), position });
         }
@@ -178,38 +178,33 @@ impl<'a> Checker<'a> {
             entries: index.map(EntryReader::new),
             index_name: index_path.display().to_string(),
             store_name: dir.store_path(files.base).display().to_string(),
-            counts: Counts::default(),
-            findings: Vec::new(),
-            n_unlisted: 0,
+            records: RecordsCheck::default(),
             wrong: EntryCount::default(),
             absent: EntryCount::default(),
             index_error: None,
             previous: None,
-            first_timestamp_us: None,
-            last_timestamp_us: None,
-            highest_numbered: None,
             raft_entries: RaftDir::of(dir).is_member()?.then(EntryOrder::default),
         })
     }
 
     #[cold]
     fn report_progress(&mut self) {
-        (self.progress)(self.counts.n_bytes - self.n_reported);
-        self.n_reported = self.counts.n_bytes;
+        (self.progress)(self.records.counts.n_bytes - self.n_reported);
+        self.n_reported = self.records.counts.n_bytes;
     }
 
     #[inline(always)]
     fn check_time(&mut self, record: &RecordRef<'_>) {
         let Some(time) = record.timestamp_us else { return };
-        if let Some(previous) = self.last_timestamp_us.filter(|previous| time < *previous) {
+        if let Some(previous) = self.records.last_timestamp_us.filter(|previous| time < *previous) {
             self.add_store_finding(
                 FindingKind::TimeWentBack,
                 RecordPosition { offset: record.offset, position: record.position },
                 format_args!("timestamp {time} is before that of the record before it, {previous}"),
             );
         }
-        self.first_timestamp_us.get_or_insert(time);
-        self.last_timestamp_us = Some(time);
+        self.records.first_timestamp_us.get_or_insert(time);
+        self.records.last_timestamp_us = Some(time);
     }
 
     /// Checks the field `unsynced`. It grows by at most one per record, and can't exceed the number of earlier records.
@@ -242,8 +237,7 @@ impl<'a> Checker<'a> {
         record: RecordPosition,
         what: Arguments<'_>,
     ) {
-        let message = format!("{what}, in {}", self.store_name);
-        self.add_finding(kind, record.offset, record.position, message);
+        self.add_finding(kind, record, format!("{what}, in {}", self.store_name));
     }
 
     #[inline(always)]
@@ -270,18 +264,14 @@ impl<'a> Checker<'a> {
         }
     }
 
-    fn add_finding(
-        &mut self,
-        kind: FindingKind,
-        offset: Offset,
-        position: Position,
-        message: String,
-    ) {
-        if self.findings.len() >= MAX_LISTED {
-            self.n_unlisted += 1;
+    fn add_finding(&mut self, kind: FindingKind, record: RecordPosition, message: String) {
+        if self.records.findings.len() >= MAX_LISTED {
+            self.records.n_unlisted += 1;
             return;
         }
-        self.findings.push(Finding { kind, segment: self.segment, offset, position, message });
+        let RecordPosition { offset, position } = record;
+        let finding = Finding { kind, segment: self.segment, offset, position, message };
+        self.records.findings.push(finding);
     }
 
     /// Adds what was found to `examined`.
@@ -289,30 +279,22 @@ impl<'a> Checker<'a> {
         // A segment that wasn't closed may lack entries. `examined` says that it wasn't closed.
         let was_closed = examined.was_closed();
         let absent = if was_closed { self.absent } else { EntryCount::default() };
-        self.counts.n_lost += examined.n_in_lost_blocks;
-        self.counts.n_records += examined.n_in_lost_blocks;
+        self.records.counts.n_lost += examined.n_in_lost_blocks;
+        self.records.counts.n_records += examined.n_in_lost_blocks;
         // A pack has no index entries.
         if let Some(at) = self.wrong.first.or(absent.first).filter(|_| examined.pack.is_none()) {
             let message = format!(
                 "{} of {} entries don't lead to their records, the first is that of offset {}, in {}",
                 self.wrong.count + absent.count,
-                self.counts.n_records,
+                self.records.counts.n_records,
                 at.offset,
                 self.index_name
             );
-            self.add_finding(FindingKind::StaleIndex, at.offset, at.position, message);
+            self.add_finding(FindingKind::StaleIndex, at, message);
             mark_stale(&mut examined);
         }
-        SegmentCheck {
-            examined,
-            counts: self.counts,
-            findings: self.findings,
-            n_unlisted: self.n_unlisted,
-            first_timestamp_us: self.first_timestamp_us,
-            last_timestamp_us: self.last_timestamp_us,
-            highest_numbered: self.highest_numbered,
-            raft_entries: self.raft_entries.unwrap_or_default(),
-        }
+        let raft_entries = self.raft_entries.unwrap_or_default();
+        SegmentCheck { examined, records: self.records, raft_entries }
     }
 }
 

@@ -116,15 +116,15 @@ pub(in crate::log) fn verify_in(
         None => entry_findings(&dir, &checks, live_writer)?,
     };
 
-    let counts: Vec<Counts> = checks.iter().map(|check| check.counts).collect();
+    let counts: Vec<Counts> = checks.iter().map(|check| check.records.counts).collect();
     let sum = |count: fn(&Counts) -> u64| counts.iter().map(count).sum();
-    let highest = checks.iter().filter_map(|check| check.highest_numbered);
+    let highest = checks.iter().filter_map(|check| check.records.highest_numbered);
     let highest = highest.rev().max_by_key(|record| record.number);
     let mut untold = 0;
     let mut examined = Vec::new();
     for check in checks {
-        findings.extend(check.findings);
-        untold += check.n_unlisted;
+        findings.extend(check.records.findings);
+        untold += check.records.n_unlisted;
         examined.push(check.examined);
     }
 
@@ -248,13 +248,13 @@ pub(super) fn findings_between_segments(dir: &LogDir, checks: &[SegmentCheck]) -
     let mut last = None;
     for check in checks {
         let base = check.examined.base();
-        if let (Some(previous), Some(found)) = (last, check.first_timestamp_us)
+        if let (Some(previous), Some(found)) = (last, check.records.first_timestamp_us)
             && found < previous
         {
             let reason = CorruptReason::TimeWentBack { found, previous };
             findings.push(damage(&Corruption::at_start(base, reason, dir.store_path(base))));
         }
-        last = check.last_timestamp_us.or(last);
+        last = check.records.last_timestamp_us.or(last);
     }
     findings
 }
@@ -302,27 +302,18 @@ fn damage(corruption: &Corruption) -> Finding {
         CorruptReason::TimeWentBack { .. } => FindingKind::TimeWentBack,
         _ => FindingKind::CorruptRecord,
     };
-    Finding {
-        kind,
-        segment: corruption.segment,
-        offset: corruption.offset,
-        position: corruption.position,
-        message: format!("{}; the file is {}", corruption.reason, corruption.path.display()),
-    }
+    let &Corruption { segment, offset, position, .. } = corruption;
+    let message = format!("{}; the file is {}", corruption.reason, corruption.path.display());
+    Finding { kind, segment, offset, position, message }
 }
 
 fn torn_tail(dir: &LogDir, tail: &TornTail) -> Finding {
-    Finding {
-        kind: FindingKind::TornTail,
-        segment: tail.segment,
-        offset: tail.offset,
-        position: tail.position,
-        message: format!(
-            "{} bytes after the last whole record, never acknowledged as durable, in {}",
-            tail.bytes,
-            dir.store_path(tail.segment).display()
-        ),
-    }
+    let &TornTail { segment, offset, position, bytes, .. } = tail;
+    let message = format!(
+        "{bytes} bytes after the last whole record, never acknowledged as durable, in {}",
+        dir.store_path(segment).display()
+    );
+    Finding { kind: FindingKind::TornTail, segment, offset, position, message }
 }
 
 fn stray(dir: &LogDir, name: &str, lowest_offset: Offset) -> Finding {

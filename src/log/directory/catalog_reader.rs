@@ -10,9 +10,8 @@ use std::sync::Arc;
 
 use crate::log::catalog::{
     Ballast, Catalog, CatalogFile, Change, Changed, Cursor, CursorUpdate, Expected, LogEntry,
-    LogsFolder,
+    LogsFolder, OutcomeWatch,
 };
-use crate::log::checking::dump::dump_outcomes;
 use crate::log::checking::finding::Finding;
 use crate::log::checking::repair::{self, Consent, Repaired};
 use crate::log::checking::repair_plan::{RepairPlan, RepairStep};
@@ -184,9 +183,11 @@ impl CatalogReader {
         Ok(self.read_at(dir)?.inventory()?.losses_among(Offset(offsets.start)..Offset(offsets.end)))
     }
 
-    /// See [`dump_outcomes`].
+    /// What is known about the transactions of the log in `dir`; `None` if it has never been in one. After damage, all
+    /// are undecided.
     pub(crate) fn dump_outcomes(&self, dir: &Path) -> Result<Option<Outcomes>, LogError> {
-        dump_outcomes(dir, self.shared_with(dir))
+        let sources = OutcomeWatch::new(&self.open_dir(dir)?, self.shared_with(dir)).look()?;
+        Ok(Some(sources.outcomes()).filter(|it| !it.is_unused() || sources.damage().is_some()))
     }
 
     /// This catalog, if `dir` has one of its named logs. The directory itself may be a named log of another catalog.
@@ -488,7 +489,8 @@ impl CatalogReader {
             );
         }
 
-        settled.into_iter().try_for_each(|(_, dir, outcomes)| unmark(outcomes, &dir))
+        let unmarked = |outcomes: Outcomes| Outcomes { is_backup: false, ..outcomes };
+        settled.into_iter().try_for_each(|(_, dir, outcomes)| unmarked(outcomes).save(&dir))
     }
 }
 
@@ -504,9 +506,4 @@ fn abort_undecided(file: &Outcomes, numbers: &Numbers, log: &LogReader) -> Outco
     let n_undecided = numbers.open().count() as u64 + (next - numbers.next());
     settled.numbers = Numbers::new(next, [], [], numbers.n_aborts() + n_undecided);
     settled
-}
-
-fn unmark(mut outcomes: Outcomes, dir: &LogDir) -> Result<(), LogError> {
-    outcomes.is_backup = false;
-    outcomes.save(dir)
 }
