@@ -34,7 +34,6 @@ use self::shared_mark::SharedMark;
 use crate::error::StableCode;
 use crate::locks::Mutex;
 use crate::log::catalog::{Baselines, Catalog, LogEntry, StoredFeature};
-use crate::log::copies::receiver::Receiver;
 use crate::log::directory::catalog_reader::existing_dir;
 use crate::log::directory::log_set::LogSet;
 use crate::log::log::Log;
@@ -43,7 +42,6 @@ use crate::log::segment::bounds::{LogBounds, create_empty_segment};
 use crate::log::system::dir::{BACKUP_ID_FILE, KAFKA_SOURCE_FILE, LogDir};
 use crate::log::system::fs::{FileSystem, OsFileSystem};
 use crate::log::system::system_names::is_systems;
-use crate::log::transactions::Outcomes;
 use crate::log::types::{
     DEFAULT_SEGMENT_BYTES, LogConfig, LogError, LogId, LogName, Offset, SyncPolicy,
 };
@@ -232,10 +230,8 @@ impl BackupDir {
     /// Makes the catalog say durably that logs have compressed batches. Call this before appending such a batch.
     pub(crate) fn mark_batches(&self) -> Result<(), LogError> {
         if !self.has_marked_batches.load(Ordering::Acquire) {
-            self.logs
-                .catalog()
-                .file
-                .update(|catalog| catalog.features.insert(StoredFeature::CompressedBatches))?;
+            let file = &self.logs.catalog().file;
+            file.update(|catalog| catalog.features.insert(StoredFeature::CompressedBatches))?;
             self.has_marked_batches.store(true, Ordering::Release);
         }
         Ok(())
@@ -244,37 +240,6 @@ impl BackupDir {
     /// Lets the logs that are opened from now on compress in columns. Version 0.1.9 can't read the backup afterwards.
     pub(crate) fn mark_columns(&self) -> Result<(), LogError> {
         self.logs.catalog().file.mark(StoredFeature::ColumnBlocks)
-    }
-
-    /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error, unless it only lacks
-    /// whole segments.
-    pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
-        let is_default = entry.name.is_default();
-        // `entry` may be the source's, whose numbers are newer than the copy's.
-        let own = self.catalog()?.find(&entry.name, Some(entry.id)).cloned();
-        let mut entry = entry.clone();
-        let own = own.unwrap_or_default();
-        entry.numbers = own.numbers;
-        entry.deleted_to = own.deleted_to;
-        let log = match is_default {
-            true => Arc::clone(&self.default),
-            false => Arc::new(self.open_named(&entry)?),
-        };
-        log.refusal().map_or(Ok(()), Err)?;
-        let file = Outcomes::load(log.dir())?.unwrap_or_default();
-        let outcomes = file.with_numbers(&entry.numbers, log.append_offset());
-        // The default log stays open, so it hasn't read the catalog.
-        log.hide_before(entry.deleted_to);
-        let mut receiver = Receiver::new(log);
-        receiver.is_standalone = true;
-        receiver.compresses = self.is_compressed(&entry)?;
-        let catalog = self.catalog()?;
-        receiver.keeps_fast_codecs = catalog.keeps_fast_codecs(&entry, self.compresses, None);
-        receiver.layout = catalog.pack_layout(&entry);
-        let mark = Arc::clone(&self.mark);
-        let compacting = Arc::clone(&self.compacting);
-        let numbers = entry.numbers;
-        LogCopy::load(receiver, mark, compacting, is_default, outcomes, numbers, self.keeps_bounds)
     }
 
     fn open_named(&self, entry: &LogEntry) -> Result<Log, LogError> {

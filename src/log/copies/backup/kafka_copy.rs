@@ -263,12 +263,9 @@ impl KafkaCopy {
         is_stopped: &dyn Fn() -> bool,
     ) -> Result<(), LogError> {
         self.end_pack()?;
-        if self.copy.log().pack_status().n_packs > 0 {
-            self.copy.log().merge_small_segments(
-                Offset(0),
-                self.copy.receiver.layout,
-                GapPolicy::Merge,
-            )?;
+        let log = self.copy.log();
+        if log.pack_status().n_packs > 0 {
+            log.merge_small_segments(Offset(0), self.copy.receiver.layout, GapPolicy::Merge)?;
         }
         self.copy.pack(entry, may_compact && self.copy.is_dirty(), unix_micros(), is_stopped)
     }

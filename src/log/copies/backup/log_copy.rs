@@ -72,16 +72,35 @@ pub(crate) struct LogCopy {
     before_hole: Option<Offset>,
 }
 
-impl LogCopy {
-    pub(super) fn load(
-        receiver: Receiver,
-        mark: Arc<SharedMark>,
-        compacting: Arc<Mutex<()>>,
-        is_default: bool,
-        outcomes: Outcomes,
-        numbers: Numbers,
-        keeps_bounds: bool,
-    ) -> Result<LogCopy, LogError> {
+impl BackupDir {
+    /// Opens a log that the catalog lists, or that was set aside. A damaged one is an error, unless it only lacks
+    /// whole segments.
+    pub(crate) fn open_log(&self, entry: &LogEntry) -> Result<LogCopy, LogError> {
+        let is_default = entry.name.is_default();
+        // `entry` may be the source's, whose numbers are newer than the copy's.
+        let own = self.catalog()?.find(&entry.name, Some(entry.id)).cloned();
+        let mut entry = entry.clone();
+        let own = own.unwrap_or_default();
+        entry.numbers = own.numbers;
+        entry.deleted_to = own.deleted_to;
+
+        let log = match is_default {
+            true => Arc::clone(&self.default),
+            false => Arc::new(self.open_named(&entry)?),
+        };
+        log.refusal().map_or(Ok(()), Err)?;
+        let file = Outcomes::load(log.dir())?.unwrap_or_default();
+        let outcomes = file.with_numbers(&entry.numbers, log.append_offset());
+        // The default log stays open, so it hasn't read the catalog.
+        log.hide_before(entry.deleted_to);
+
+        let mut receiver = Receiver::new(log);
+        receiver.is_standalone = true;
+        receiver.compresses = self.is_compressed(&entry)?;
+        let catalog = self.catalog()?;
+        receiver.keeps_fast_codecs = catalog.keeps_fast_codecs(&entry, self.compresses, None);
+        receiver.layout = catalog.pack_layout(&entry);
+
         let log = &receiver.log;
         let listing = log.dir().list()?;
         let saved_bounds = if listing.has_bounds { LogBounds::load(log.dir())? } else { None };
@@ -89,8 +108,8 @@ impl LogCopy {
         let before_hole = oldest.filter(|base| *base < log.first_local());
         Ok(LogCopy {
             receiver,
-            mark,
-            compacting,
+            mark: Arc::clone(&self.mark),
+            compacting: Arc::clone(&self.compacting),
             is_default,
             marked_at: None,
             hold: None,
@@ -99,19 +118,26 @@ impl LogCopy {
             last_tag: None,
             merge_from: None,
             outcomes,
-            numbers,
+            numbers: entry.numbers,
             saved_bounds,
-            keeps_bounds: keeps_bounds || saved_bounds.is_some(),
+            keeps_bounds: self.keeps_bounds || saved_bounds.is_some(),
             before_hole,
         })
     }
+}
 
+impl LogCopy {
     pub(super) fn log(&self) -> &Log {
         &self.receiver.log
     }
 
     pub(crate) fn offsets(&self) -> Range<Offset> {
         self.log().first_local()..self.receiver.next()
+    }
+
+    /// The offset below which the copy hides its records.
+    pub(crate) fn deleted_to(&self) -> Offset {
+        self.log().deleted_to()
     }
 
     pub(crate) fn gaps(&self) -> GapList {
@@ -230,12 +256,8 @@ impl LogCopy {
         self.receiver.end_pack()?;
         let next = self.receiver.next();
         if next < end {
-            self.append(&Frames {
-                next,
-                lost_to: end,
-                compacted_to: ONLY_GAPS,
-                ..Frames::default()
-            })?;
+            let lost = Frames { next, lost_to: end, compacted_to: ONLY_GAPS, ..Frames::default() };
+            self.append(&lost)?;
         }
         self.receiver.end_pack()
     }
@@ -506,13 +528,6 @@ impl BackupDir {
     }
 }
 
-impl LogCopy {
-    /// The offset below which the copy hides its records.
-    pub(crate) fn deleted_to(&self) -> Offset {
-        self.log().deleted_to()
-    }
-}
-
 /// What the source of a backup knows about the transactions of one log.
 #[derive(Debug)]
 pub(crate) struct SourceOutcomes {
@@ -596,7 +611,7 @@ impl SourceOutcomes {
 
     /// The outcome of a record with this number according to the catalog, even if the log's file is newer.
     pub(in crate::log) fn outcome_in_cut(&self, number: u64) -> RecordOutcome {
-        if is_decided(&self.cut, number) {
+        if number == 0 || is_decided(&self.cut, number) {
             self.outcomes.record_outcome(number)
         } else {
             RecordOutcome::Undecided

@@ -138,15 +138,6 @@ fn read_notes(folder: &LogsFolder, name: &str) -> Result<String, LogError> {
     Ok(String::from_utf8_lossy(&bytes.unwrap_or_default()).into_owned())
 }
 
-/// Replaces a text file in the folder `logs/`, atomically and durably.
-fn write_notes(
-    folder: &LogsFolder,
-    name: &str,
-    lines: impl Iterator<Item = String>,
-) -> Result<(), LogError> {
-    folder.replace_file(name, String::from_iter(lines).as_bytes())
-}
-
 /// The file `logs/source-starts`, in which a backup notes where its source's logs begin, if it still has older records.
 ///
 /// The file also has the offset at which a run has begun or pruned each copy, unless that is 0. A copy that begins
@@ -222,7 +213,7 @@ impl BackupDir {
         let kept = BTreeSet::from_iter(folder.list()?.into_iter().map(|(id, _)| id));
         new.retain(|id, _| *id == LogId::default() || kept.contains(id));
         let lines = new.iter().map(|(id, start)| line_of(*id, start));
-        write_notes(folder, FILE, lines)
+        folder.replace_file(FILE, String::from_iter(lines).as_bytes())
     }
 }
 
@@ -547,8 +538,8 @@ impl BackupDir {
     }
 
     fn put_final_ends(&self, ends: &FinalEnds) -> Result<(), LogError> {
-        let lines = ends.iter().map(|(id, end)| format!("{id} {end}\n"));
-        write_notes(&self.logs.catalog().file.folder, FINAL_ENDS_FILE, lines)
+        let text = String::from_iter(ends.iter().map(|(id, end)| format!("{id} {end}\n")));
+        self.logs.catalog().file.folder.replace_file(FINAL_ENDS_FILE, text.as_bytes())
     }
 
     /// `None` unless this is a backup of Kafka.

@@ -60,12 +60,8 @@ impl PackReader {
 
     fn view(&self, offsets: Range<Offset>) -> View {
         let lowest = offsets.start.max(self.segment.base);
-        View::new(
-            &self.path,
-            vec![Arc::clone(&self.segment)],
-            lowest,
-            offsets.end.min(self.segment.next()),
-        )
+        let end = offsets.end.min(self.segment.next());
+        View::new(&self.path, vec![Arc::clone(&self.segment)], lowest, end)
     }
 
     /// Calls `work` with the pack's part of `offsets`. The outcomes of the server's own log, `local`, decide which

@@ -165,19 +165,7 @@ impl VerifiedChunk {
             ..log
         })
     }
-}
 
-/// Whether a frame has only a record, without a transaction, a producer or a batch.
-fn is_bare(record: &RecordRef<'_>) -> bool {
-    record.record_type != TYPE_LOST
-        && record.term == 0
-        && record.unsynced == UNSYNCED
-        && record.transaction() == 0
-        && record.producer().is_none()
-        && record.batch() == BatchFields::default()
-}
-
-impl VerifiedChunk {
     /// Appends this chunk to the log that it continues. Calls must not overlap. After a full disk the call can be
     /// repeated, unless the disk had no room for the two empty files that follow a pack: the log has to be opened again
     /// then.
@@ -219,4 +207,14 @@ impl VerifiedChunk {
         pack.source = FrameSource::Foreign;
         log.append_pack(pack)
     }
+}
+
+/// Whether a frame has only a record, without a transaction, a producer or a batch.
+fn is_bare(record: &RecordRef<'_>) -> bool {
+    record.record_type != TYPE_LOST
+        && record.term == 0
+        && record.unsynced == UNSYNCED
+        && record.transaction() == 0
+        && record.producer().is_none()
+        && record.batch() == BatchFields::default()
 }

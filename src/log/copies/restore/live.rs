@@ -44,10 +44,7 @@ impl Conversion {
 
         let mut is_decided = true;
         let (mut head, bytes, count) = chunk_of(frames, start, &mut |record| {
-            let record_outcome = match record.transaction() {
-                0 => RecordOutcome::Committed,
-                number => self.outcomes.outcome_in_cut(number),
-            };
+            let record_outcome = self.outcomes.outcome_in_cut(record.transaction());
             is_decided &= record_outcome != RecordOutcome::Undecided;
             record_outcome == RecordOutcome::Committed
         })?;

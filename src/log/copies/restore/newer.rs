@@ -56,11 +56,7 @@ pub(crate) type Deliver<'a, E> = dyn FnMut(usize, ChunkHead, Vec<u8>) -> Result<
 impl PartitionEnd {
     /// A partition that ends at `end`, and whose last record has the timestamp `newest_us`.
     pub(crate) fn new(end: Offset, newest_us: u64) -> PartitionEnd {
-        PartitionEnd {
-            head: ChunkHead { start: end, end, ..ChunkHead::default() },
-            newest_us,
-            ..PartitionEnd::default()
-        }
+        PartitionEnd { head: ChunkHead::gap(end..end), frames: Vec::new(), newest_us }
     }
 
     pub(crate) const fn newest_us(&self) -> u64 {

@@ -85,17 +85,14 @@ impl RestoredLog {
                 GroupChange::check_name(&cursor.name)?;
             }
         }
+        let is_too_long = |(name, text): (&str, &str)| name.len().max(text.len()) > MAX_TEXT_BYTES;
         let flaw = if offsets.start > offsets.end || offsets.end > MAX_END {
             "impossible offsets"
         } else if entry.cursors().any(|cursor| cursor.offset > offsets.end) {
             "a cursor beyond its end"
         } else if !entry.numbers.is_unused() || entry.deleted_to > Offset(0) {
             "transactions or deleted records"
-        } else if entry
-            .definition
-            .texts()
-            .any(|(name, text)| name.len().max(text.len()) > MAX_TEXT_BYTES)
-        {
+        } else if entry.definition.texts().any(is_too_long) {
             "a setting that is too long"
         } else {
             return Ok(());

@@ -169,18 +169,15 @@ pub(super) fn lowered(baseline: Option<&Baseline>, offsets: &Range<Offset>, coun
 
 /// The baseline of a log. For a directory from before packs had counts, it is the one that a server would take.
 fn baseline_of(catalog: &Catalog, entry: &LogEntry, reader: &LogReader) -> Option<Baseline> {
-    match &catalog.baselines {
-        Some(baselines) => baselines.get(entry.id).cloned(),
-        None if !reader.pack_status().has_uncounted => None,
-        None => Some(Baseline {
-            offsets: Baseline::offsets_of(
-                &reader.segments(),
-                reader.segments().first()?.base_offset,
-            ),
-            n_bytes: u64::MAX,
-            legacy_limit: entry.settings.size_limit(None),
-        }),
+    if let Some(baselines) = &catalog.baselines {
+        return baselines.get(entry.id).cloned();
     }
+    if !reader.pack_status().has_uncounted {
+        return None;
+    }
+    let segments = reader.segments();
+    let offsets = Baseline::offsets_of(&segments, segments.first()?.base_offset);
+    Some(Baseline { offsets, n_bytes: u64::MAX, legacy_limit: entry.settings.size_limit(None) })
 }
 
 impl Alterations {
@@ -279,10 +276,7 @@ impl ChunkReader<'_> {
 
     /// Whether a record is restored. Adds it to the tally.
     fn admit(&mut self, record: &RecordRef<'_>) -> bool {
-        let record_outcome = match record.transaction() {
-            0 => RecordOutcome::Committed,
-            number => self.outcomes.outcome_in_cut(number),
-        };
+        let record_outcome = self.outcomes.outcome_in_cut(record.transaction());
         let tally = &mut self.tally;
         match record_outcome {
             _ if record.offset < tally.end => {}
