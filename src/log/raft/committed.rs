@@ -11,6 +11,8 @@ use crate::log::format::message::DecodeError;
 use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::types::{LogError, Offset};
 
+const KIND: FileKind = FileKind::Committed;
+
 /// The end of what is known to be committed: the records before an offset, and the entries before an index.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::log) struct CommittedEnd {
@@ -28,14 +30,7 @@ pub(in crate::log) struct CommittedFile {
 }
 
 impl CommittedFile {
-    /// Removes the file that an earlier node may have left. To be called before other files of a new node are written,
-    /// which syncs the folder.
-    pub(in crate::log) fn remove(dir: &RaftDir) -> Result<(), LogError> {
-        dir.remove(FileKind::Committed)
-    }
-
     pub(in crate::log) fn open_or_create(dir: &RaftDir) -> Result<CommittedFile, LogError> {
-        const KIND: FileKind = FileKind::Committed;
         let file = match dir.open(KIND, Access::ReadWrite)? {
             Some(file) => file,
             None => dir.create_file(KIND)?,
@@ -50,7 +45,7 @@ impl CommittedFile {
         committed: CommittedEnd,
         copy: Watermark,
     ) -> Result<(), LogError> {
-        let item = item::encode(FileKind::Committed, |message| {
+        let item = item::encode(KIND, |message| {
             message.fixed_64(3, committed.next_offset.0);
             message.fixed_64(4, committed.next_index);
         })?;
@@ -61,15 +56,13 @@ impl CommittedFile {
         }
         let written = fs::write_full(&*self.file, &bytes, 0);
         *stored = if written.is_ok() { bytes } else { Vec::new() };
-        written.map_err(|error| LogError::io("write", &self.dir.path(FileKind::Committed), error))
+        written.map_err(|error| LogError::io("write", &self.dir.path(KIND), error))
     }
 
     /// Reads what is committed. `None` if the file is missing or damaged, maybe because it is
     /// being written: a reader then keeps the offset that it had.
     pub(in crate::log) fn load(dir: &RaftDir) -> Result<Option<CommittedEnd>, LogError> {
-        const KIND: FileKind = FileKind::Committed;
-        let Some(file) = dir.open(KIND, Access::Read)? else { return Ok(None) };
-        let bytes = dir.read_item(KIND, &*file)?;
+        let Some(bytes) = dir.read_item(KIND)? else { return Ok(None) };
         let Some((message, _)) = item::split(&bytes) else { return Ok(None) };
         let read = item::decode(KIND, message, |message| {
             let next_offset = Offset(message.fixed_64(3)?);

@@ -12,6 +12,8 @@ use crate::log::system::fs::{self, Access, StorageFile};
 use crate::log::system::writer_lock::WriterLock;
 use crate::log::types::{EntryId, LogError};
 
+const MISSING: DecodeError = DecodeError::Damage("it is missing");
+
 /// The folder `raft/` in a log's directory.
 #[derive(Clone, Debug)]
 pub(in crate::log) struct RaftDir {
@@ -29,6 +31,11 @@ impl RaftDir {
     /// has lost its `id`. A folder with neither isn't proglog's.
     pub(in crate::log) fn is_member(&self) -> Result<bool, LogError> {
         Ok(self.has(FileKind::Id)? || self.has(FileKind::Durable)?)
+    }
+
+    /// Whether the log belongs to a node whose Raft log is the folder `wal`, and not the log itself.
+    pub(in crate::log) fn has_wal(&self) -> Result<bool, LogError> {
+        Ok(self.is_member()? && load(self)?.1)
     }
 
     /// Whether the log belongs to a node that has a checkpoint. Unlike `has_wal` this reads no file.
@@ -102,8 +109,7 @@ impl RaftDir {
         kind: FileKind,
         access: Access,
     ) -> Result<Arc<dyn StorageFile>, LogError> {
-        self.open(kind, access)?
-            .ok_or_else(|| self.error(kind, DecodeError::Damage("it is missing")))
+        self.open(kind, access)?.ok_or_else(|| self.error(kind, MISSING))
     }
 
     pub(super) fn create_file(&self, kind: FileKind) -> Result<Arc<dyn StorageFile>, LogError> {
@@ -138,13 +144,11 @@ impl RaftDir {
         self.read_up_to(usize::MAX, kind, file)
     }
 
-    /// Reads a file that holds a single item. If it is longer, not all of it is read: its length may be damaged.
-    pub(super) fn read_item(
-        &self,
-        kind: FileKind,
-        file: &dyn StorageFile,
-    ) -> Result<Vec<u8>, LogError> {
-        self.read_up_to(item::MAX_BYTES + 1, kind, file)
+    /// Reads a file that holds a single item, if it exists. If it is longer, not all of it is read: its length may be
+    /// damaged.
+    pub(super) fn read_item(&self, kind: FileKind) -> Result<Option<Vec<u8>>, LogError> {
+        let Some(file) = self.open(kind, Access::Read)? else { return Ok(None) };
+        self.read_up_to(item::MAX_BYTES + 1, kind, &*file).map(Some)
     }
 
     fn read_up_to(
@@ -171,8 +175,7 @@ impl RaftDir {
         kind: FileKind,
         read: impl FnOnce(&mut MessageReader<'_>) -> Result<T, DecodeError>,
     ) -> Result<T, LogError> {
-        let file = self.open_required(kind, Access::Read)?;
-        let bytes = self.read_item(kind, &*file)?;
+        let bytes = self.read_item(kind)?.ok_or_else(|| self.error(kind, MISSING))?;
         item::decode_single(kind, &bytes, read).map_err(|flaw| self.error(kind, flaw))
     }
 
@@ -231,13 +234,6 @@ impl NodeIdentity {
     }
 }
 
-impl RaftDir {
-    /// Whether the log belongs to a node whose Raft log is the folder `wal`, and not the log itself.
-    pub(in crate::log) fn has_wal(&self) -> Result<bool, LogError> {
-        Ok(self.is_member()? && load(self)?.1)
-    }
-}
-
 fn load(dir: &RaftDir) -> Result<(NodeIdentity, bool), LogError> {
     dir.load(FileKind::Id, |message| {
         let node = message.number(3)?;
@@ -276,5 +272,46 @@ impl Vote {
     fn read(message: &mut MessageReader<'_>) -> Result<Vote, DecodeError> {
         let term = message.number(1)?;
         Ok(Vote { term, node: message.optional_number(2)?, committed: message.flag(3)? })
+    }
+}
+
+/// The file `fresh-start`: the intent to force a new cluster, with this node as its only member, under a new identity.
+/// It exists while the other files are being updated, and the next open finishes the update.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::log) struct FreshStart {
+    pub(in crate::log) node: u64,
+    pub(in crate::log) cluster: u64,
+    /// The membership that names it alone.
+    pub(in crate::log) members: Vec<u8>,
+}
+
+impl FreshStart {
+    /// Reads what is still to be finished, if anything is.
+    pub(in crate::log) fn load(dir: &RaftDir) -> Result<Option<FreshStart>, LogError> {
+        if dir.open(FileKind::FreshStart, Access::Read)?.is_none() {
+            return Ok(None);
+        }
+        let start = dir.load(FileKind::FreshStart, |message| {
+            let node = message.number(3)?;
+            let cluster = message.number(4)?;
+            let members = message.bytes(5)?.ok_or(DecodeError::Damage("it names no members"))?;
+            Ok(FreshStart { node, cluster, members: members.to_vec() })
+        });
+        start.map(Some)
+    }
+
+    pub(in crate::log) fn save(&self, dir: &RaftDir) -> Result<(), LogError> {
+        let item = item::encode(FileKind::FreshStart, |message| {
+            message.number(3, self.node);
+            message.number(4, self.cluster);
+            message.bytes(5, &self.members);
+        })?;
+        dir.replace(FileKind::FreshStart, &item).map(drop)
+    }
+
+    /// Notes that all other files say the same.
+    pub(in crate::log) fn remove(dir: &RaftDir) -> Result<(), LogError> {
+        dir.remove(FileKind::FreshStart)?;
+        dir.sync()
     }
 }

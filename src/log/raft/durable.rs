@@ -10,7 +10,7 @@ use super::dir::RaftDir;
 use super::types::NodeIdentity;
 use crate::log::format::item::{self, FileKind};
 use crate::log::format::message::DecodeError;
-use crate::log::system::fs::{self, Access, StorageFile};
+use crate::log::system::fs::{self, StorageFile};
 use crate::log::types::{EntryId, LogError, Offset};
 
 const KIND: FileKind = FileKind::Durable;
@@ -38,8 +38,7 @@ impl Watermark {
         identity: NodeIdentity,
     ) -> Result<Watermark, LogError> {
         for (kind, n_items_before) in [(KIND, 0), (FileKind::Committed, 1)] {
-            let Some(file) = dir.open(kind, Access::Read)? else { continue };
-            let bytes = dir.read_item(kind, &*file)?;
+            let Some(bytes) = dir.read_item(kind)? else { continue };
             let skip = |rest, _| item::split(rest).map(|(_, rest)| rest);
             let rest = (0..n_items_before).try_fold(&bytes[..], skip);
             let Some((message, _)) = rest.and_then(item::split) else { continue };

@@ -183,8 +183,6 @@ impl Journal {
     }
 }
 
-// The scrub of the journal `control`.
-
 #[cfg(feature = "program")]
 impl Journal {
     /// Writes the journal anew if its file doesn't add up to its state. One with a pending removal is left alone, since

@@ -19,16 +19,14 @@
 mod committed;
 mod dir;
 mod durable;
-mod force_new_cluster;
 mod journal;
 mod types;
 
 #[cfg(test)]
 mod tests;
 
-pub(super) use self::force_new_cluster::FreshStart;
 pub(super) use committed::{CommittedEnd, CommittedFile};
-pub(super) use dir::RaftDir;
+pub(super) use dir::{FreshStart, RaftDir};
 pub(super) use durable::{DurableFile, Watermark};
 pub(super) use journal::control_log::{ControlLog, PendingRemoval};
 pub(super) use journal::{Journal, Keep};

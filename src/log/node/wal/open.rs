@@ -12,7 +12,8 @@ use crate::log::catalog::{CatalogFile, LogsFolder};
 use crate::log::checking::losses::{self, view};
 use crate::log::format::frame::BatchFields;
 #[cfg(feature = "program")]
-use crate::log::format::item::{self, FileKind};
+use crate::log::format::item;
+use crate::log::format::item::FileKind;
 use crate::log::log::Log;
 use crate::log::raft::{
     Boundary, CommittedFile, Control, ControlLog, DurableFile, FreshStart, Journal, NodeIdentity,
@@ -48,7 +49,8 @@ impl MemberLog {
     ) -> Result<MemberLog, LogError> {
         let raft = RaftDir::of(&dir);
         raft.create()?;
-        CommittedFile::remove(&raft)?;
+        // An earlier node may have left this file. Writing the others syncs the folder.
+        raft.remove(FileKind::Committed)?;
         FreshStart::remove(&raft)?;
         Vote::save(None, &raft)?;
         Journal::create(&raft, snapshot.clone())?;
@@ -453,9 +455,7 @@ impl MemberLog {
             true => Some(view.with_record(Offset(next_offset.0 - 1), entry_id)?),
             false => None,
         };
-        let last_control = controls.entries().last_key_value().map(|(_, entry)| entry.id);
-        let last = [snapshot.last, last_control, last_batch].into_iter().flatten();
-        let last = last.max_by_key(|id| id.index);
+        let last = controls.newest().into_iter().chain(last_batch).max_by_key(|id| id.index);
         let lowest_offset =
             controls.log_start_at(u64::MAX).max(view.first_local()).min(next_offset);
         Ok(Summary { seat, last, lowest_offset, next_offset })
@@ -489,8 +489,6 @@ fn seat(raft: &RaftDir, controls: &ControlLog) -> Result<Seat, LogError> {
     let members = controls.membership_at(u64::MAX).map(|(_, members)| members.to_vec());
     Ok(Seat { identity, members })
 }
-
-// A summary of a node's directory, as plain data.
 
 /// A node's identity, and its view of the membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
