@@ -149,6 +149,18 @@ impl ReplicaState {
     fn next_index(&self) -> u64 {
         self.applied.map_or(0, |applied| applied.index + 1)
     }
+
+    /// Remembers the fingerprint of the entry that was just applied.
+    fn note_fingerprint(&mut self) {
+        if self.history.len() == MAX_HISTORY {
+            self.history.pop_front();
+        }
+        self.history.push_back(Fingerprint {
+            applied: self.applied,
+            last_round: self.last_round,
+            n_appended: self.n_appended,
+        });
+    }
 }
 
 impl Replica {
@@ -401,12 +413,6 @@ impl Replica {
         files.log().inspect(|open| log.producers.note_close(open));
         self.open.remove(log.id);
         log.as_ref().close(files).map_err(|failure| self.fail(failure))
-    }
-
-    /// Closes a deleted log, whose records no longer matter.
-    fn discard_log(&self, log: &AppliedLog) {
-        let _ = log.exclusive().close();
-        self.open.remove(log.id);
     }
 
     /// Frees the disk space that the open logs have reserved ahead of their records.
@@ -761,20 +767,6 @@ impl Extent {
             has_time(self) && has_time(later) && self.last_timestamp_us != later.last_timestamp_us;
         self.append_offset > later.append_offset
             || self.append_offset == later.append_offset && times_differ
-    }
-}
-
-impl ReplicaState {
-    /// Remembers the fingerprint of the entry that was just applied.
-    fn note_fingerprint(&mut self) {
-        if self.history.len() == MAX_HISTORY {
-            self.history.pop_front();
-        }
-        self.history.push_back(Fingerprint {
-            applied: self.applied,
-            last_round: self.last_round,
-            n_appended: self.n_appended,
-        });
     }
 }
 

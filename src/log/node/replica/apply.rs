@@ -4,6 +4,7 @@
 //! The applier: executes committed entries. It checks no limit and reads no clock, because the leader has made all such
 //! decisions, and every node has to reach the same state.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -463,10 +464,16 @@ impl Replica {
 
         let Boundary { last, membership, .. } = self.applied_boundary()?;
         let state = self.state();
-        let last_round = state.last_round;
-        let n_appended = state.n_appended;
+        let mut checkpoint = Checkpoint {
+            last,
+            membership,
+            last_round: state.last_round,
+            n_appended: state.n_appended,
+            is_installed: false,
+            catalog: Arc::clone(&state.catalog),
+            logs: BTreeMap::new(),
+        };
         let saved_bytes = state.saved_bytes;
-        let catalog = Arc::clone(&state.catalog);
         let deleted = state.deleted.clone();
         let logs = Vec::from_iter(state.logs.values().cloned());
         drop(state);
@@ -475,18 +482,7 @@ impl Replica {
             |log: &Arc<AppliedLog>| Some((Arc::clone(log), log.producers.copy_if_changed()?));
         let tables = logs.iter().filter_map(copy).collect();
         let logs = Vec::from_iter(logs.iter().map(|log| (Arc::clone(log), log.stored())));
-        let stored = logs.iter().map(|(log, stored)| (log.id, *stored)).collect();
-
-        let is_installed = false;
-        let checkpoint = Checkpoint {
-            last,
-            membership,
-            last_round,
-            n_appended,
-            is_installed,
-            catalog,
-            logs: stored,
-        };
+        checkpoint.logs.extend(logs.iter().map(|(log, stored)| (log.id, *stored)));
         Ok(Some(Captured { checkpoint, logs, deleted, tables, saved_bytes }))
     }
 
@@ -521,7 +517,9 @@ impl Replica {
             !self.durable().logs.contains_key(&log.id),
             "a restart would miss a log of its checkpoint"
         );
-        self.discard_log(log);
+        // The log's records no longer matter, and so neither does a failure to close it.
+        let _ = log.exclusive().close();
+        self.open.remove(log.id);
         self.folder.remove(&log.dir.path)
     }
 
@@ -738,8 +736,10 @@ impl Replica {
         let catalog = self.catalog();
         let due = catalog.logs().filter(|entry| entry.numbers.needs_save());
         let due = due.filter_map(|entry| self.log(entry.id));
-        let save =
-            |log| self.save_outcomes_of(&log).or_else(|error| ignore_if_deleted(&log, error));
+        let save = |log: Arc<AppliedLog>| match self.save_outcomes_of(&log) {
+            Err(_) if log.check_exists().is_err() => Ok(()),
+            saved => saved,
+        };
         due.map(save).fold(Ok(()), Result::and)
     }
 
@@ -824,10 +824,6 @@ impl Replica {
         }
         Ok(())
     }
-}
-
-fn ignore_if_deleted(log: &AppliedLog, error: LogError) -> Result<(), LogError> {
-    if log.check_exists().is_ok() { Err(error) } else { Ok(()) }
 }
 
 /// A log's outcomes as they were when it had these `numbers` and this `extent`.

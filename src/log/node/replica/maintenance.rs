@@ -683,13 +683,8 @@ impl Replica {
                 }
                 None => {
                     let key = (entry.name.clone(), entry.id);
-                    AppliedLog::new(
-                        key,
-                        dir,
-                        stored.extent,
-                        segments.clone(),
-                        &self.producer_budget,
-                    )
+                    let budget = &self.producer_budget;
+                    AppliedLog::new(key, dir, stored.extent, segments.clone(), budget)
                 }
             };
             log.adopt_stores(&segments);

@@ -47,10 +47,7 @@ use crate::log::writing::writer::{Role, start_segment};
 fn lock_wal(root: &LogDir) -> Result<WriterLock, LogError> {
     WriterLock::take(&root.wal()).map_err(|error| match error {
         LogError::InUse { .. } => LogError::InUse { dir: root.path.clone() },
-        LogError::NoSuchLog { .. } => LogError::NodeDamaged {
-            dir: root.path.clone(),
-            finding: "its WAL is missing".to_owned(),
-        },
+        LogError::NoSuchLog { .. } => checks::damaged(root, "its WAL is missing".to_owned()),
         error => error,
     })
 }
@@ -107,9 +104,7 @@ fn check_named(
 /// the node's directory rather than the WAL's.
 pub(super) fn intact(wal: MemberLog, root: &LogDir) -> Result<MemberLog, LogError> {
     wal.into_intact().map_err(|error| match error {
-        LogError::NodeDamaged { finding, .. } => {
-            LogError::NodeDamaged { dir: root.path.clone(), finding }
-        }
+        LogError::NodeDamaged { finding, .. } => checks::damaged(root, finding),
         error => error,
     })
 }
@@ -137,7 +132,7 @@ impl Replica {
         }
         if !raft.has_wal()? {
             let wal = migrate(&root, &config)?;
-            return Replica::start(&root, wal, config);
+            return Replica::start(&root, wal, check(&root)?, config);
         }
         let lock = lock_wal(&root)?;
         // The previous process may have renamed a file in `raft/` and failed before it synced the folder. Make that
@@ -145,19 +140,10 @@ impl Replica {
         raft.sync()?;
         let checked = check_for_start(&root, &config)?;
         let wal = intact(MemberLog::recover(root.wal(), lock, config.of_wal())?, &root)?;
-        Replica::start_checked(&root, wal, checked, config)
+        Replica::start(&root, wal, checked, config)
     }
 
-    /// Starts with a WAL that has just been created.
-    pub(super) fn start(
-        root: &LogDir,
-        wal: MemberLog,
-        config: ReplicaConfig,
-    ) -> Result<Replica, LogError> {
-        Replica::start_checked(root, wal, check(root)?, config)
-    }
-
-    fn start_checked(
+    fn start(
         root: &LogDir,
         wal: MemberLog,
         (checkpoint, mut segments): Checked,
@@ -213,11 +199,10 @@ impl Replica {
 
     /// Opens the default log, and these damaged logs, so that their segments and their findings are known.
     pub(super) fn open_default_and(&self, damaged: &[LogId]) -> Result<(), LogError> {
-        let mut logs = [LogId::default()]
-            .into_iter()
-            .chain(damaged.iter().copied())
-            .filter_map(|id| self.log(id));
-        logs.try_for_each(|log| self.with_log(&log, |_| Ok(())))
+        for log in [LogId::default()].iter().chain(damaged).filter_map(|id| self.log(*id)) {
+            self.with_log(&log, |_| Ok(()))?;
+        }
+        Ok(())
     }
 
     /// Opens as many of these logs as may stay open. Opening a log syncs, and the replay would do that one by one.
@@ -271,10 +256,9 @@ impl Replica {
         // back, because until then the file `committed` hides the uncommitted records from readers.
         let old = [FileKind::Durable, FileKind::Vote, FileKind::Control, FileKind::Committed];
         old.into_iter().try_for_each(|kind| raft.remove(kind))?;
+        let logs = &self.folder.dir;
         if self.folder.exists()? {
-            self.folder
-                .dir
-                .remove_if_there(&self.folder.dir.path.join(FileKind::Catalog.name()))?;
+            logs.remove_if_there(&logs.path.join(FileKind::Catalog.name()))?;
         }
         Ok(mem::take(&mut *left_open.lock()))
     }
@@ -321,10 +305,9 @@ impl ReplicaState {
         durable: Arc<Checkpoint>,
         logs: BTreeMap<LogId, Arc<AppliedLog>>,
     ) -> ReplicaState {
-        durable
-            .catalog
-            .stored_logs()
-            .for_each(|entry| logs[&entry.id].follow(None, &entry.numbers));
+        for entry in durable.catalog.stored_logs() {
+            logs[&entry.id].follow(None, &entry.numbers);
+        }
         let mut state = ReplicaState {
             applied: durable.last,
             last_round: durable.last_round,
@@ -477,11 +460,9 @@ impl Replica {
             return Err(LogError::HasRecords { dir });
         }
 
+        let ends = logs.values().map(|log| log.extent.append_offset.0);
         let checkpoint = Checkpoint {
-            n_appended: logs
-                .values()
-                .map(|it| it.extent.append_offset.0)
-                .fold(0, u64::saturating_add),
+            n_appended: ends.fold(0, u64::saturating_add),
             catalog: Arc::new(catalog.for_cluster()),
             logs,
             ..Checkpoint::of_boundary(boundary)
@@ -491,7 +472,7 @@ impl Replica {
         let wal = create_wal(root, &config, identity, &checkpoint)?;
         commit(root, identity, &checkpoint)?;
         drop(default);
-        Replica::start(root, wal, config)
+        Replica::start(root, wal, check(root)?, config)
     }
 }
 
