@@ -1,6 +1,7 @@
 //! The requests for the objects of one backup. It counts them, and names the object in each error.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -30,7 +31,6 @@ enum Method {
 }
 
 /// One backup in a bucket.
-#[derive(Debug)]
 pub(crate) struct Bucket {
     pub(crate) url: String,
     pub(super) store: Box<dyn BucketStore>,
@@ -40,6 +40,12 @@ pub(crate) struct Bucket {
     pub(super) strips_quotes: AtomicBool,
     /// Whether the check of conditions pauses between its writes.
     pub(super) paces_checks: AtomicBool,
+}
+
+impl fmt::Debug for Bucket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Bucket").field("url", &self.url).finish_non_exhaustive()
+    }
 }
 
 /// A root, and the version that a compare-and-swap has to name.

@@ -1,7 +1,6 @@
 //! A bucket in memory whose requests fail, hang and take effect late, for the project's own tests.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -155,11 +154,5 @@ impl BucketStore for MemoryBucket {
         self.request(("DELETE", ""), move |objects, _| {
             names.iter().for_each(|name| drop(objects.by_name.remove(name)))
         })
-    }
-}
-
-impl fmt::Debug for MemoryBucket {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("MemoryBucket")
     }
 }

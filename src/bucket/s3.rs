@@ -7,7 +7,7 @@ use std::error::Error as StdError;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use std::{fmt, io, iter};
+use std::{io, iter};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -331,12 +331,6 @@ impl BucketStore for S3 {
     /// Cloudflare's R2 rejects a second write of a key within a second.
     fn write_interval(&self) -> Duration {
         Duration::from_millis(1100)
-    }
-}
-
-impl fmt::Debug for S3 {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("S3")
     }
 }
 

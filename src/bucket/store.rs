@@ -1,6 +1,5 @@
 //! The four requests that a bucket has to serve. No multipart upload is used, so none can be left behind.
 
-use std::fmt::Debug;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -29,7 +28,7 @@ pub(crate) enum Condition {
 }
 
 /// The objects below a prefix, by their names.
-pub(crate) trait BucketStore: Debug + Send + Sync {
+pub(crate) trait BucketStore: Send + Sync {
     /// Returns `None` if there is no such object, or if it ends before the range begins.
     fn get(&self, name: String, range: Option<Range<u64>>) -> Response<'_, Option<Object>>;
 
