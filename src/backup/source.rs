@@ -192,7 +192,6 @@ pub(super) fn logs(
     Ok(listing(source, only)?.logs)
 }
 
-/// The logs of a source.
 pub(super) struct SourceListing {
     pub(super) logs: Vec<LogEntry>,
     /// The failure to report if they come from the memory of a server that has lost its catalog.

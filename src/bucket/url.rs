@@ -7,7 +7,6 @@ const SCHEME: &str = "s3://";
 /// S3 takes keys of up to 1,024 bytes, and the names below the prefix need up to 87.
 const MAX_PREFIX_BYTES: usize = 900;
 
-/// A bucket, and a prefix in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct BucketUrl {
     pub(super) name: String,

@@ -19,7 +19,6 @@ use crate::text::words::named;
 /// group's idle time from there, and must not expire at its first start a group that Kafka still had.
 const RENEW_AFTER_US: u64 = 3_600_000_000;
 
-/// The offsets that Kafka has reported.
 struct ReportedOffsets<'a> {
     /// The groups and their offsets, by topic and partition.
     by_partition: BTreeMap<(&'a str, u32), Vec<(&'a str, &'a CommittedOffset)>>,

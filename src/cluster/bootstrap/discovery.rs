@@ -142,7 +142,6 @@ impl NodeState {
         false
     }
 
-    /// Whether the leader's membership includes this node.
     async fn is_listed_by_leader(&self, member: &Member, seed: &NodeInfo) -> Result<bool, Status> {
         let leader = self.gossip_with(&self.leader_address(seed)?).await?;
         match leader.role() {

@@ -10,7 +10,6 @@ use crate::log::Offset;
 use crate::service::{ClusterInfo, ServerInfo, ServerRole};
 use crate::wire::peers::NodeInfo;
 
-/// Describes the cluster of this node.
 pub(crate) fn describe(state: &NodeState) -> ClusterInfo {
     let me = state.describe();
     let mut cluster =

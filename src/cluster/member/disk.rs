@@ -20,7 +20,6 @@ use crate::service::{
     DiskCheck, DiskLevel, DiskUse, DiskWatch, ServiceError, TemporaryBytes, Usage, Watermarks,
 };
 
-/// The largest ballast.
 const MAX_BALLAST_BYTES: u64 = 16 << 20;
 
 /// How long a reservation waits for a measurement of a disk that may hang.
@@ -29,7 +28,6 @@ const MEASURE_TIMEOUT: Duration = Duration::from_secs(1);
 /// For how long a follower counts as out of space after it has rejected entries. The leader retries more often.
 const OUT_OF_SPACE_TIME: Duration = Duration::from_secs(3);
 
-/// An amount of disk space.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Space {
     pub(crate) n_bytes: u64,

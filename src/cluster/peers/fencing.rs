@@ -36,7 +36,6 @@ impl From<Option<peers::Incarnation>> for Incarnation {
     }
 }
 
-/// Why a node is fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum FenceReason {
@@ -111,7 +110,6 @@ impl FencingState {
         index < self.acknowledged
     }
 
-    /// Why the peer is fenced, if it is.
     pub(crate) fn fence_reason(&self) -> Option<&'static str> {
         self.fence_reason.map(FenceReason::reason)
     }

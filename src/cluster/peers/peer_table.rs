@@ -114,7 +114,6 @@ impl PeerState {
         self.release.incarnation = self.fencing.incarnation();
     }
 
-    /// Why it is fenced, if it is.
     pub(crate) fn fence_reason(&self) -> Option<&'static str> {
         self.fencing.fence_reason()
     }
@@ -226,7 +225,6 @@ impl PeerTable {
         })
     }
 
-    /// Records a response from a peer.
     pub(crate) fn note_response(&self, id: u64) {
         self.all.lock().entry(id).or_default().last_contact = Some(Instant::now());
     }

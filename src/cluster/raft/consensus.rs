@@ -145,7 +145,6 @@ impl Consensus {
         self.log.visible()
     }
 
-    /// This node's ID.
     pub(crate) fn id(&self) -> u64 {
         *self.raft.node_id()
     }

@@ -108,7 +108,6 @@ pub(crate) fn raft_entry(entry: StoredEntry) -> io::Result<EntryOf<Types>> {
     Ok(Entry { log_id: log_id(entry.id), payload })
 }
 
-/// Appends entries to the WAL.
 pub(crate) fn append(wal: &MemberLog, entries: &[EntryOf<Types>]) -> Result<(), LogError> {
     let record = |entry| Ok(wal_entry(entry)?.map(WalEntry::to_record));
     let records: Vec<Option<NewRecord<'_>>> =

@@ -20,10 +20,8 @@ const WAIT: Duration = Duration::from_secs(10);
 /// The timeout of one request. The retry may go to a new leader.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The pause before a retry.
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// A read that waits until its deadline.
 struct WaitingRead {
     deadline: Instant,
     confirmed: oneshot::Sender<()>,

@@ -35,7 +35,6 @@ impl TaskThread {
         Ok(thread)
     }
 
-    /// Where its tasks run.
     pub(crate) fn runtime(&self) -> &Handle {
         &self.runtime
     }

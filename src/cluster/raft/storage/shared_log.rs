@@ -95,7 +95,6 @@ impl SharedLog {
         let _ = self.metrics.set(metrics);
     }
 
-    /// Whether this node is the only voter.
     pub(crate) fn is_sole_voter(&self) -> bool {
         self.metrics.get().is_some_and(|metrics| {
             let metrics = metrics.borrow_watched();
