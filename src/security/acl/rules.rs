@@ -1,7 +1,7 @@
 //! The rules of an ACL: a request is decided by their verdicts for its log and for `*`.
 
 #[cfg(test)]
-mod like_casbin;
+mod casbin_tests;
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
