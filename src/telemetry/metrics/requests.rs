@@ -11,7 +11,8 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 
-use super::collectors;
+use super::collectors::histogram;
+use super::log::registered;
 
 /// The protocol of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -68,17 +69,13 @@ pub(crate) struct FetchMetrics {
 
 impl FetchMetrics {
     fn register(registry: &mut Registry) -> FetchMetrics {
+        let help = "Records sent to Kafka's consumers. `source` is `cache` for those in stored batches that were sent \
+            as they are, and `log` for all others";
         let records = Family::<SourceLabels, Counter>::default();
+        let records = registered(registry, "proglog_kafka_fetched_records", help, records);
         let of = |source| records.get_or_create_owned(&SourceLabels { source });
         // No cache is involved, but the label keeps its value because dashboards may rely on it.
-        let metrics = FetchMetrics { in_stored_batches: of("cache"), in_built_batches: of("log") };
-        registry.register(
-            "proglog_kafka_fetched_records",
-            "Records sent to Kafka's consumers. `source` is `cache` for those in stored batches that were sent as they \
-             are, and `log` for all others",
-            records,
-        );
-        metrics
+        FetchMetrics { in_stored_batches: of("cache"), in_built_batches: of("log") }
     }
 }
 
@@ -86,8 +83,9 @@ impl FetchMetrics {
 #[derive(Debug)]
 pub struct RequestMetrics {
     connections: Family<ProtocolLabels, Gauge>,
-    connections_delayed: Family<ProtocolLabels, Counter>,
-    connections_rejected: Family<ProtocolLabels, Counter>,
+    /// The connections that had to wait, and those that were rejected.
+    delayed: Family<ProtocolLabels, Counter>,
+    rejected: Family<ProtocolLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
     durations: Family<MethodLabels, Histogram>,
     pub(crate) fetched: FetchMetrics,
@@ -120,42 +118,26 @@ impl Drop for CountedConnection {
 
 impl RequestMetrics {
     pub(super) fn register(registry: &mut Registry) -> RequestMetrics {
-        let metrics = RequestMetrics {
-            connections: Family::default(),
-            connections_delayed: Family::default(),
-            connections_rejected: Family::default(),
-            requests: Family::default(),
-            durations: Family::new_with_constructor(collectors::histogram),
-            fetched: FetchMetrics::register(registry),
-        };
+        let fetched = FetchMetrics::register(registry);
+        let help = "Connections that are open. `protocol` is `http`, `grpc` or `kafka`";
+        let connections = registered(registry, "proglog_connections", help, Family::default());
+        let help = "Connections that had to wait because of `--max-connections` or `--max-connections-per-address`";
+        let delayed = registered(registry, "proglog_connections_delayed", help, Family::default());
+        let help = "Connections rejected, since too many from their address were waiting";
+        let rejected = registered(registry, "proglog_connections_refused", help, Family::default());
+        let help = "Requests completed. `method` is the HTTP verb and route, the full name of the gRPC method, the \
+            name of the Kafka API, or `unknown`. `code` is the HTTP status, the gRPC status, or Kafka's error code";
+        let requests = registered(registry, "proglog_requests", help, Family::default());
+        let help = "Time from a request's header to the start of its response, since a stream may never end";
+        let durations: Family<MethodLabels, Histogram> = Family::new_with_constructor(histogram);
+        let durations = registered(registry, "proglog_request_duration_seconds", help, durations);
+
+        let metrics =
+            RequestMetrics { connections, delayed, rejected, requests, durations, fetched };
         for protocol in [Protocol::Http, Protocol::Grpc] {
             // These series are shown from the start, with the value 0.
             drop(metrics.connections_of(protocol));
         }
-
-        registry.register(
-            "proglog_connections",
-            "Connections that are open. `protocol` is `http`, `grpc` or `kafka`",
-            metrics.connections.clone(),
-        );
-        registry.register(
-            "proglog_connections_delayed",
-            "Connections that had to wait because of `--max-connections` or `--max-connections-per-address`",
-            metrics.connections_delayed.clone(),
-        );
-        registry.register(
-            "proglog_connections_refused",
-            "Connections rejected, since too many from their address were waiting",
-            metrics.connections_rejected.clone(),
-        );
-        let help = "Requests completed. `method` is the HTTP verb and route, the full name of the gRPC method, the \
-            name of the Kafka API, or `unknown`. `code` is the HTTP status, the gRPC status, or Kafka's error code";
-        registry.register("proglog_requests", help, metrics.requests.clone());
-        registry.register(
-            "proglog_request_duration_seconds",
-            "Time from a request's header to the start of its response, since a stream may never end",
-            metrics.durations.clone(),
-        );
         metrics
     }
 
@@ -164,8 +146,8 @@ impl RequestMetrics {
         let labels = ProtocolLabels { protocol: protocol.as_str() };
         ConnectionMetrics {
             open: self.connections.get_or_create_owned(&labels),
-            delayed: self.connections_delayed.get_or_create_owned(&labels),
-            rejected: self.connections_rejected.get_or_create_owned(&labels),
+            delayed: self.delayed.get_or_create_owned(&labels),
+            rejected: self.rejected.get_or_create_owned(&labels),
         }
     }
 

@@ -5,7 +5,6 @@ mod export;
 mod span;
 
 pub use context::{TraceContext, continue_from, pass_on};
-pub(crate) use export::HttpExport;
 pub use export::Traces;
-pub(crate) use export::retry_policy;
+pub(crate) use export::{HttpExport, retry_policy};
 pub use span::{SPANS, note_answer, request_span};
