@@ -2,7 +2,8 @@
 
 use std::io::{self, Read};
 
-use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
+use ruzstd::decoding::errors::FrameDecoderError::ReadFrameHeaderError;
+use ruzstd::decoding::errors::ReadFrameHeaderError::{BadMagicNumber, SkipFrame};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
 
 /// The largest window that senders may use (RFC 9659). A frame that declares its length uses that as its window, so a
@@ -40,16 +41,13 @@ impl<'a> Zstd<'a> {
         }
         match self.decoder.init(&mut self.rest) {
             Ok(()) => self.is_in_frame = true,
-            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
-                length,
-                ..
-            })) => {
+            Err(ReadFrameHeaderError(SkipFrame { length, .. })) => {
                 let rest = self.rest.get(length as usize..);
                 self.rest = rest.ok_or_else(|| invalid("a frame ends too early"))?;
             }
-            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::BadMagicNumber(
-                _,
-            ))) => return Err(invalid("it doesn't start as zstd does")),
+            Err(ReadFrameHeaderError(BadMagicNumber(_))) => {
+                return Err(invalid("it doesn't start as zstd does"));
+            }
             Err(error) => return Err(io::Error::other(error)),
         }
         Ok(())
