@@ -12,7 +12,7 @@ use hyper::Request;
 use hyper::header::{AUTHORIZATION, HeaderMap};
 
 use super::caller::Caller;
-use crate::log::{CatalogError, LogError, LogName};
+use crate::log::{CatalogError, LogName};
 use crate::security::tls::CertificateSubject;
 use crate::security::{
     ANONYMOUS, AccessError, CredentialKind, Credentials, Guard, Identity, Login, LoginAttempt,
@@ -209,16 +209,13 @@ impl Admission {
 
     /// Checks the name of a log. The ACL couldn't tell a named log from the default one if both had the same name.
     pub(super) fn log_name(&self, name: &str) -> Result<LogName, ServiceError> {
-        let checked = match &self.guard {
-            Some(guard) if name.split('~').next() == Some(guard.log_name()) => {
-                Err(CatalogError::bad_log_name(
-                    name,
-                    "the server's --log-name reserves it for the default log in the ACL",
-                ))
-            }
-            _ => LogName::new(name),
-        };
-        Ok(checked.map_err(LogError::from)?)
+        if let Some(guard) = &self.guard
+            && name.split('~').next() == Some(guard.log_name())
+        {
+            let reason = "the server's --log-name reserves it for the default log in the ACL";
+            return Err(CatalogError::bad_log_name(name, reason).into());
+        }
+        Ok(LogName::new(name)?)
     }
 }
 

@@ -5,18 +5,18 @@ use tonic::{Request, Response, Status, Streaming};
 use super::consume::Records;
 use super::log_service::LogService;
 use super::produce::Acknowledgements;
-use super::status::{status, with_code};
+use super::status::with_code;
 use super::{backups, restore, target, transactions};
 use crate::error::StableCode;
 use crate::log::copies::restore::RestoreStep;
 use crate::log::{
-    CursorUpdate, Expected, LogError, LogId, LogName, Offset, ResetOptions, ResetTo, SettingKey,
+    CursorUpdate, Expected, LogId, LogName, Offset, ResetOptions, ResetTo, SettingKey,
     SettingsChange,
 };
 use crate::server::admission::{Action, Need};
 use crate::server::changes::{CURSORS, Changes};
-use crate::service::BucketAction;
 use crate::service::audit::Event;
+use crate::service::{BucketAction, ServiceError};
 use crate::wire::v1::log_server::Log;
 use crate::wire::v1::reset_group_offsets_request::To;
 use crate::wire::v1::{self, cursor_update, reset_group_request};
@@ -278,7 +278,7 @@ impl v1::logs_server::Logs for LogService {
     ) -> Responded<v1::RestoreResponse> {
         let set = self.logs.set()?;
         let caller = target::caller(&request);
-        let mut swap = request.get_ref().parse().map_err(restore::malformed)?;
+        let mut swap = request.get_ref().parse().map_err(ServiceError::from)?;
         swap.live.iter().try_for_each(|log| {
             restore::require(&self.admission, &caller, log.entry.name.as_str())
         })?;
@@ -296,7 +296,7 @@ impl v1::logs_server::Logs for LogService {
         request: Request<v1::CancelRestoreRequest>,
     ) -> Responded<v1::RestoreResponse> {
         let set = self.logs.set()?;
-        let topics = request.get_ref().parse().map_err(restore::malformed)?;
+        let topics = request.get_ref().parse().map_err(ServiceError::from)?;
         let names = Vec::from_iter(topics.iter().map(|(topic, _)| topic.as_str()));
         for name in &names {
             self.permitted(&request, (name, ""), Need::InFile(Action::Admin))?;
@@ -539,9 +539,8 @@ fn in_all_partitions(request: v1::ResetGroupRequest) -> v1::ResetGroupOffsetsReq
 }
 
 /// The name after which a page of logs or topics begins.
-fn page_start(after: &str) -> Result<Option<LogName>, Status> {
-    let after = (!after.is_empty()).then(|| LogName::new(after)).transpose();
-    after.map_err(|error| status(&LogError::from(error).into()))
+fn page_start(after: &str) -> Result<Option<LogName>, ServiceError> {
+    Ok(if after.is_empty() { None } else { Some(LogName::new(after)?) })
 }
 
 fn settings_change(

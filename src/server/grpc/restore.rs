@@ -2,12 +2,12 @@
 
 use tonic::{Request, Status};
 
-use super::status::status;
 use super::target;
 use crate::log::copies::restore::RestoredLog;
-use crate::log::{CatalogError, Cursor, LogEntry, LogError};
+use crate::log::{Cursor, LogEntry};
 use crate::server::admission::{Action, Admission, Need};
 use crate::server::caller::Caller;
+use crate::service::ServiceError;
 use crate::wire::v1;
 
 pub(super) fn require(admission: &Admission, caller: &Caller, log: &str) -> Result<(), Status> {
@@ -22,7 +22,7 @@ pub(super) fn permitted_logs(
     request: &Request<v1::RestoreRequest>,
 ) -> Result<Vec<RestoredLog>, Status> {
     let caller = target::caller(request);
-    let mut logs = request.get_ref().parse().map_err(malformed)?;
+    let mut logs = request.get_ref().parse().map_err(ServiceError::from)?;
     logs.iter_mut().try_for_each(|log| permit(admission, &caller, &mut log.entry))?;
     Ok(logs)
 }
@@ -44,10 +44,6 @@ pub(super) fn permit(
         ..cursor.clone()
     }));
     Ok(())
-}
-
-pub(super) fn malformed(error: CatalogError) -> Status {
-    status(&LogError::from(error).into())
 }
 
 pub(super) fn topic_names(logs: &[RestoredLog]) -> String {

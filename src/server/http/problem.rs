@@ -183,7 +183,7 @@ impl From<ServiceError> for Problem {
 
 impl From<CatalogError> for Problem {
     fn from(error: CatalogError) -> Problem {
-        ServiceError::from(LogError::from(error)).into()
+        ServiceError::from(error).into()
     }
 }
 

@@ -9,7 +9,7 @@ use tokio::sync::OnceCell;
 
 use super::broker::{Broker, Endpoint, Opened, PROTOCOL};
 use super::client_codecs::ClientCodecs;
-use crate::log::{Catalog, GroupChange, LogEntry, LogError, LogName};
+use crate::log::{Catalog, GroupChange, LogEntry, LogName};
 use crate::security::AccessError;
 use crate::security::tls::CertificateSubject;
 use crate::server::admission::Need;
@@ -120,8 +120,7 @@ impl Call<'_> {
         if id.is_none() && self.set.backend.is_replicated() && !name.is_default() {
             // Boxing this rarely used future keeps the future of every append small.
             let catalog = Box::pin(self.catalog()).await?;
-            let log = catalog.get(&name).map_err(LogError::from);
-            id = Some(log.map_err(ServiceError::from)?.id);
+            id = Some(catalog.get(&name).map_err(ServiceError::from)?.id);
         }
         Ok(self.set.get(&name, id).await?)
     }

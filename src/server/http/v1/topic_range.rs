@@ -65,10 +65,9 @@ pub(super) async fn find(
     let logs = &context.app.logs;
     // After the barrier, this node's offsets cover all that was acknowledged before the request.
     let catalog = logs.set()?.backend.read_barrier().await?;
-    let entries = catalog.topic(context.name()).map_err(LogError::from)?;
+    let entries = catalog.topic(context.name())?;
     if resume.is_some_and(|resume| entries.iter().all(|entry| entry.id != resume.id)) {
-        let name = context.name().to_string();
-        return Err(LogError::from(CatalogError::LogReplaced { name }).into());
+        return Err(CatalogError::LogReplaced { name: context.name().to_string() }.into());
     }
 
     let now_us = now_us();
