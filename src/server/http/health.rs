@@ -34,12 +34,10 @@ pub(super) async fn livez(_: Context, _: Request) -> &'static str {
         (status = 503, description = "Clients should fail over to another node; the problem says why"),
     ),
 )]
-pub(super) async fn readyz(
-    Context { app, .. }: Context,
-    _: Request,
-) -> Result<&'static str, Problem> {
+pub(super) async fn readyz(context: Context, _: Request) -> Result<&'static str, Problem> {
+    let app = &context.app;
     let stopping = app.shutdown.is_requested().then(ServiceError::closed);
-    problem(&app, stopping.or_else(|| app.logs.unready())).map_or(Ok(OK), Err)
+    problem(app, stopping.or_else(|| app.logs.unready())).map_or(Ok(OK), Err)
 }
 
 /// Check whether the log is open
@@ -56,11 +54,8 @@ pub(super) async fn readyz(
         (status = 503, description = "The log is being recovered; the problem says how far that is"),
     ),
 )]
-pub(super) async fn startupz(
-    Context { app, .. }: Context,
-    _: Request,
-) -> Result<&'static str, Problem> {
-    problem(&app, app.logs.default_log().err()).map_or(Ok(OK), Err)
+pub(super) async fn startupz(context: Context, _: Request) -> Result<&'static str, Problem> {
+    problem(&context.app, context.app.logs.default_log().err()).map_or(Ok(OK), Err)
 }
 
 fn problem(app: &App, rejection: Option<ServiceError>) -> Option<Problem> {

@@ -29,16 +29,13 @@ use crate::telemetry::ExpositionFormat;
         ),
     ),
 )]
-pub(super) async fn metrics(
-    Context { app, .. }: Context,
-    request: Request,
-) -> Result<Response, Problem> {
+pub(super) async fn metrics(context: Context, request: Request) -> Result<Response, Problem> {
     let accepted =
         request.headers().get_all(ACCEPT).iter().filter_map(|accept| accept.to_str().ok());
     let format = ExpositionFormat::for_accept(&accepted.collect::<Vec<_>>().join(","));
     let names = names(request.uri().query().unwrap_or_default());
     let failed = || ServiceError::internal("reading the metrics has failed");
-    let text = app.metrics.scrape(format, &names).await.ok_or_else(failed)?;
+    let text = context.app.metrics.scrape(format, &names).await.ok_or_else(failed)?;
     let headers = [(CONTENT_TYPE, format.content_type()), (VARY, "Accept")];
     Ok((headers, text).into_response())
 }

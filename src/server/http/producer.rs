@@ -26,11 +26,7 @@ pub(super) fn of(headers: &HeaderMap, caller: &Caller) -> Result<Option<Producer
         return Ok(None);
     }
 
-    let bad = |name: &str, reason: &str| {
-        Box::new(
-            RequestError::BadHeader { name: name.to_owned(), reason: reason.to_owned() }.into(),
-        )
-    };
+    let bad = |name: &str, reason: &str| Box::new(RequestError::bad_header(name, reason).into());
     let text = |name| match Vec::from_iter(headers.get_all(name))[..] {
         [] => Ok(None),
         [value] => Ok(Some(value.as_bytes())),
@@ -66,8 +62,8 @@ pub(super) fn key_for_topic(
 ) -> Result<Option<Producer>, Box<Problem>> {
     match headers.keys().find(|name| is_header(name.as_str()) && *name != KEY) {
         Some(name) => {
-            let reason = "is for one log: an append to a topic takes an Idempotency-Key".to_owned();
-            Err(Box::new(RequestError::BadHeader { name: name.to_string(), reason }.into()))
+            let reason = "is for one log: an append to a topic takes an Idempotency-Key";
+            Err(Box::new(RequestError::bad_header(name.as_str(), reason).into()))
         }
         None => of(headers, caller),
     }

@@ -63,6 +63,10 @@ pub(super) enum RequestError {
 }
 
 impl RequestError {
+    pub(super) fn bad_header(name: &str, reason: &str) -> RequestError {
+        RequestError::BadHeader { name: name.to_owned(), reason: reason.to_owned() }
+    }
+
     pub(super) const fn code(&self) -> StableCode {
         match self {
             RequestError::Malformed { .. } => StableCode::MalformedBody,

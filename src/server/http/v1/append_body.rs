@@ -141,9 +141,7 @@ impl Labels {
                 continue;
             }
 
-            let bad = |reason: &str| {
-                Err(RequestError::BadHeader { name: name.to_string(), reason: reason.to_owned() })
-            };
+            let bad = |reason: &str| Err(RequestError::bad_header(name.as_str(), reason));
             if name == KEY {
                 if labels.key.is_some() {
                     return bad("is given twice");
@@ -152,17 +150,15 @@ impl Labels {
                 continue;
             }
 
-            match name.as_str().strip_prefix(HEADER) {
-                Some("") => return bad("the record's header has no name"),
-                Some(name) => labels
-                    .headers
-                    .push(Header { name: name.to_owned(), value: value.as_bytes().to_vec() }),
-                None => {
-                    return bad(&format!(
-                        "there is no header with `{rest}`: use {KEY} or {HEADER}NAME"
-                    ));
-                }
+            let Some(name) = name.as_str().strip_prefix(HEADER) else {
+                return bad(&format!(
+                    "there is no header with `{rest}`: use {KEY} or {HEADER}NAME"
+                ));
+            };
+            if name.is_empty() {
+                return bad("the record's header has no name");
             }
+            labels.headers.push(Header { name: name.to_owned(), value: value.as_bytes().to_vec() });
         }
         Ok(labels)
     }
@@ -173,7 +169,7 @@ impl Labels {
             return Ok(());
         }
         let reason = "is only for raw records; records in JSON have the fields `key` and `headers`";
-        Err(RequestError::BadHeader { name: format!("{PREFIX}*"), reason: reason.to_owned() })
+        Err(RequestError::bad_header(&format!("{PREFIX}*"), reason))
     }
 }
 

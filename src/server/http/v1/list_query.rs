@@ -283,8 +283,7 @@ fn resume_point(headers: &HeaderMap) -> Result<Option<(Offset, Option<Tag>)>, Re
     let (last, tag) = id.split_once('.').map_or((&*id, None), |(last, tag)| (last, Some(tag)));
     let point =
         number(last).and_then(|last| Ok((Offset(last).next(), tag.map(Tag::parse).transpose()?)));
-    let bad = |reason| RequestError::BadHeader { name: "Last-Event-ID".to_owned(), reason };
-    point.map(Some).map_err(bad)
+    point.map(Some).map_err(|reason| RequestError::bad_header("Last-Event-ID", &reason))
 }
 
 /// The offset of the record that the parameter `previous` is about.

@@ -84,11 +84,9 @@ impl From<ServerInfo> for LogServer {
         (status = 400, description = "The query has a parameter, but none are supported"),
     ),
 )]
-pub(super) async fn servers(
-    Context { app, .. }: Context,
-    request: Request,
-) -> Result<Response, Problem> {
+pub(super) async fn servers(context: Context, request: Request) -> Result<Response, Problem> {
     Query::of(&request, &[])?;
+    let app = &context.app;
     let mut seen_by = None;
     let mut problems = Vec::new();
     let servers = match app.logs.cluster() {
