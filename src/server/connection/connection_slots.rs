@@ -36,7 +36,7 @@ struct SlotState {
 /// The slot of one connection. Dropping it passes it to the connection that has waited longest.
 #[derive(Debug)]
 pub(crate) struct ConnectionSlot {
-    slots: Arc<ConnectionSlots>,
+    pub(super) slots: Arc<ConnectionSlots>,
     is_ending: bool,
 }
 
@@ -124,10 +124,6 @@ impl ConnectionSlots {
 }
 
 impl ConnectionSlot {
-    pub(crate) const fn slots(&self) -> &Arc<ConnectionSlots> {
-        &self.slots
-    }
-
     /// Promises the slot to a connection that waits for one, if there is any. A caller that gets `true` must end its
     /// own connection: nobody else is asked to.
     pub(crate) fn try_give_up(&mut self) -> bool {

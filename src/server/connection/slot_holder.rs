@@ -49,8 +49,8 @@ impl SlotHolder {
     /// A connection with a slot of its address, and one of all connections.
     pub(crate) fn new(address_slot: ConnectionSlot, all_slot: ConnectionSlot) -> Arc<SlotHolder> {
         Arc::new(SlotHolder {
-            address_slots: Arc::clone(address_slot.slots()),
-            all_slots: Arc::clone(all_slot.slots()),
+            address_slots: Arc::clone(&address_slot.slots),
+            all_slots: Arc::clone(&all_slot.slots),
             held: Mutex::new([address_slot, all_slot]),
             began: Instant::now(),
             requests: OpenCalls::new(),

@@ -215,13 +215,9 @@ impl ChunkReader {
 
     /// Streams chunks up to the end of the range, or to the first error.
     fn into_chunks(self) -> impl Stream<Item = Result<MessageContent, ServiceError>> + Send {
-        stream::unfold(Some(self), async |reader| {
-            let mut reader = reader?;
-            match reader.next_chunk().await {
-                Ok(Some(chunk)) => Some((Ok(chunk), Some(reader))),
-                Ok(None) => None,
-                Err(error) => Some((Err(error), None)),
-            }
+        stream::try_unfold(self, async |mut reader| {
+            let chunk = reader.next_chunk().await?;
+            Ok::<_, ServiceError>(chunk.map(|chunk| (chunk, reader)))
         })
     }
 

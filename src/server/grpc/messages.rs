@@ -93,9 +93,8 @@ impl MessageLimits {
         if let Some(submitted) = submitting.as_mut().now_or_never() {
             return submitted;
         }
-        let mut reservation = Reservation::default();
         // On an error the batch is dropped, before the log has it.
-        self.budget.resize(&mut reservation, self.budget.clamp(n_bytes))?;
+        let _reservation = self.budget.try_reserve(self.budget.clamp(n_bytes))?;
         submitting.await
     }
 }
