@@ -13,6 +13,8 @@ use std::arch::x86_64::{
 };
 use std::sync::LazyLock;
 
+use super::splicing::{ONE, POLYNOMIAL, multiply};
+
 /// The fewest and the most words of 8 bytes in a lane. With fewer, joining the lanes would take
 /// longer than they save.
 const MIN_LANE_WORDS: usize = 8;
@@ -23,29 +25,17 @@ const MAX_LANE_WORDS: usize = 256;
 /// product, which adds 32.
 static POWERS: [u32; 2 * MAX_LANE_WORDS + 1] = {
     let mut powers = [0; 2 * MAX_LANE_WORDS + 1];
-    let mut power = times_x(ONE, 64 - 33);
+    // The bits of `POLYNOMIAL` are the remainder of x^32, so this is that of x^64.
+    let step = multiply(POLYNOMIAL, POLYNOMIAL);
+    let mut power = ONE >> (64 - 33);
     let mut n_words = 1;
     while n_words < powers.len() {
         powers[n_words] = power;
-        power = times_x(power, 64);
+        power = multiply(power, step);
         n_words += 1;
     }
     powers
 };
-
-/// The polynomial 1. The highest bit is the coefficient of the lowest power.
-const ONE: u32 = 1 << 31;
-
-/// `polynomial` times x^`n`, modulo the polynomial of CRC-32C.
-const fn times_x(mut polynomial: u32, n: u32) -> u32 {
-    let mut n_done = 0;
-    while n_done < n {
-        let carry = polynomial & 1;
-        polynomial = (polynomial >> 1) ^ (carry * 0x82F6_3B78);
-        n_done += 1;
-    }
-    polynomial
-}
 
 /// Whether the CPU has both instructions that this file uses.
 static IS_POSSIBLE: LazyLock<bool> = LazyLock::new(|| has!("sse4.2") && has!("pclmulqdq"));

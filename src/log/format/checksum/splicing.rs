@@ -6,9 +6,10 @@
 use super::of;
 
 /// The polynomial of CRC-32C, without its highest power.
-const POLYNOMIAL: u32 = 0x82F6_3B78;
+pub(super) const POLYNOMIAL: u32 = 0x82F6_3B78;
 
-const ONE: u32 = 1 << 31;
+/// The polynomial 1.
+pub(super) const ONE: u32 = 1 << 31;
 
 /// A shift by this many bytes changes nothing. A shift by fewer therefore undoes one by the difference.
 const PERIOD: u32 = (1 << 31) - 1;
@@ -54,7 +55,8 @@ fn shifted(checksum: u32, n_bytes: u32) -> u32 {
     digits.fold(checksum, |product, (digit, shifts)| multiply(shifts[usize::from(digit)], product))
 }
 
-const fn multiply(mut one: u32, mut other: u32) -> u32 {
+/// The product of two polynomials, modulo that of CRC-32C.
+pub(super) const fn multiply(mut one: u32, mut other: u32) -> u32 {
     let mut product = 0;
     while one != 0 {
         product ^= other & (one >> 31).wrapping_neg();
