@@ -189,18 +189,19 @@ fn read_head_numbers(
     }
 }
 
-/// How a block stores its records.
+/// How a block stores its records. Its discriminant is the kind in the block's frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u64)]
 pub(in crate::log) enum BlockKind {
-    Raw,
+    Raw = KIND_RAW,
     /// The frames are compressed as they are.
-    Zstd,
+    Zstd = KIND_ZSTD,
     /// The values are compressed apart from the other fields. Version 0.1.9 can't read that.
-    Columns,
+    Columns = KIND_COLUMNS,
     /// A repair has discarded the records.
-    Lost,
+    Lost = KIND_LOST,
     /// The data is the frame of a stored batch.
-    Batch,
+    Batch = KIND_BATCH,
 }
 
 impl BlockKind {
@@ -226,15 +227,8 @@ pub(in crate::log) struct BlockHeader {
 
 impl BlockHeader {
     pub(in crate::log) fn encode(&self, data: &[u8]) -> Vec<u8> {
-        let kind = match self.kind {
-            BlockKind::Raw => KIND_RAW,
-            BlockKind::Zstd => KIND_ZSTD,
-            BlockKind::Columns => KIND_COLUMNS,
-            BlockKind::Lost => KIND_LOST,
-            BlockKind::Batch => KIND_BATCH,
-        };
         let mut message = MessageWriter::default();
-        message.number(1, kind);
+        message.number(1, self.kind as u64);
         message.fixed_64(2, self.position);
         message.number(3, self.offsets.start.0);
         message.number(4, self.offsets.end.0);

@@ -86,11 +86,6 @@ impl<'a> FieldWriter<'a> {
         self.word(number, 8);
     }
 
-    #[inline(always)]
-    fn long_varint(&mut self, number: u64) {
-        self.len += put_long_varint(&mut self.out[self.len..], number);
-    }
-
     /// Writes a tag and a varint, as one word unless the number is large.
     #[inline(always)]
     pub(in crate::log) fn tagged(&mut self, tag: u8, number: u64) {
@@ -98,7 +93,7 @@ impl<'a> FieldWriter<'a> {
             Some((word, n_bytes)) => self.word(u64::from(tag) | word << 8, 1 + n_bytes),
             None => {
                 self.byte(tag);
-                self.long_varint(number);
+                self.len += put_long_varint(&mut self.out[self.len..], number);
             }
         }
     }

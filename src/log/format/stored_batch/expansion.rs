@@ -33,32 +33,27 @@ pub(in crate::log) struct Expansion {
 impl StoredFrame<'_> {
     /// Decompresses the records, and encodes a frame for each.
     pub(in crate::log) fn expand(&self) -> Result<Expansion, CorruptReason> {
-        let plain = decompress(&self.batch.summary, self.compressed)?;
-        Expansion::of(self, &plain).map_err(|_| MISMATCH)
-    }
-}
-
-impl Expansion {
-    fn of(stored: &StoredFrame<'_>, plain: &[u8]) -> Parsed<Expansion> {
-        let summary = &stored.batch.summary;
+        let summary = &self.batch.summary;
+        let plain = &*decompress(summary, self.compressed)?;
         let n_records = summary.n_records as usize;
         let mut frames = Vec::with_capacity(plain.len() + n_records * EXPECTED_GROWTH_BYTES);
         let mut records = KafkaRecords::new(plain, summary.base_timestamp_ms);
         let mut sections = SectionWriter::default();
         for _ in 0..summary.n_records {
-            expand_next(&stored.batch, &mut records, &mut frames)?;
+            expand_next(&self.batch, &mut records, &mut frames).map_err(|_| MISMATCH)?;
             if frames.len() as u64 > MAX_EXPANDED_BYTES {
-                return Err(MALFORMED);
+                return Err(MISMATCH);
             }
             if summary.codec.is_none() {
                 sections.note(plain, records.place());
             }
         }
+
         let is_as_described = records.is_at_end()
             && records.content_bytes == summary.content_bytes
             && records.max_timestamp_ms == summary.max_timestamp_ms
-            && sections.table == stored.sections.table;
-        if is_as_described { Ok(Expansion { frames }) } else { Err(MALFORMED) }
+            && sections.table == self.sections.table;
+        if is_as_described { Ok(Expansion { frames }) } else { Err(MISMATCH) }
     }
 }
 
