@@ -186,7 +186,7 @@ fn read_staged(
 }
 
 /// Rejects the entries of a repeated field unless their keys ascend.
-fn sorted<T>(entries: Vec<(String, T)>) -> Result<Vec<(String, T)>, DecodeError> {
+fn sorted<K: Ord, T>(entries: Vec<(K, T)>) -> Result<Vec<(K, T)>, DecodeError> {
     entries.is_sorted_by(|one, next| one.0 < next.0).then_some(entries).ok_or(MALFORMED)
 }
 

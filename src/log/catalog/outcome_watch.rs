@@ -19,7 +19,7 @@ use crate::log::raft::RaftDir;
 use crate::log::reading::outcome_sources::OutcomeSources;
 use crate::log::reading::view::LogStart;
 use crate::log::system::dir::LogDir;
-use crate::log::transactions::{Numbers, OUTCOMES_FILE};
+use crate::log::transactions::OUTCOMES_FILE;
 use crate::log::types::{LogError, LogId, LogName, Offset};
 
 /// A log's place in a catalog.
@@ -137,11 +137,6 @@ impl OutcomeWatch {
         self.listed.as_ref().map_or(Ok(None), Listed::entry)
     }
 
-    /// The catalog's part for the log; `None` if no readable catalog lists it.
-    pub(in crate::log) fn numbers(&self) -> Result<Option<Numbers>, LogError> {
-        Ok(self.entry()?.map(|entry| entry.numbers))
-    }
-
     /// The offset below which the catalog or the file says that records are deleted.
     pub(in crate::log) fn deleted_to(&mut self) -> Result<Offset, LogError> {
         let sources = self.look()?;
@@ -157,12 +152,10 @@ impl OutcomeWatch {
         let read = || OutcomeSources::of_file(&self.dir);
         let sources = read_cached(&mut self.file, &self.dir, &path, read)?;
         let mut sources = OutcomeSources { catalog, deleted_to, ..sources };
-        let is_ahead =
-            |numbers: Option<&Numbers>| numbers.is_some_and(|it| sources.is_ahead_of(it));
         // A server may have saved the file after the catalog was read. Then the catalog has moved on, too.
-        if is_ahead(sources.catalog.as_ref())
+        if sources.catalog.as_ref().is_some_and(|numbers| sources.is_ahead_of(numbers))
             && !self.is_on_node()?
-            && is_ahead(self.numbers()?.as_ref())
+            && self.entry()?.is_some_and(|entry| sources.is_ahead_of(&entry.numbers))
         {
             sources.note_replaced_catalog();
         }

@@ -148,16 +148,13 @@ impl Version {
         item: &[u8],
         catalog: Catalog,
     ) -> Result<(), LogError> {
-        self.write_item(path, item)?;
-        self.n_bytes += item.len() as u64;
-        self.catalog = Arc::new(catalog);
-        Ok(())
-    }
-
-    fn write_item(&self, path: &Path, item: &[u8]) -> Result<(), LogError> {
         let written = fs::write_full(&*self.file, item, self.n_bytes);
         written.map_err(|error| LogError::io("write", path, error))?;
         let synced = self.file.sync_data();
-        synced.map_err(|error| LogError::io("sync", path, error).into_unknown())
+        synced.map_err(|error| LogError::io("sync", path, error).into_unknown())?;
+
+        self.n_bytes += item.len() as u64;
+        self.catalog = Arc::new(catalog);
+        Ok(())
     }
 }

@@ -106,20 +106,13 @@ impl ScrubbedDir {
     /// The id and the name of the log in whose segment a read has failed, and the damage. `None` for any other error.
     pub(crate) fn locate(&self, error: &LogError) -> Option<(LogId, String, FileDamage)> {
         let (path, offsets) = match error {
-            // The record itself is intact then.
-            LogError::Corrupt(found) if found.reason == CorruptReason::UnknownOutcome => {
-                return None;
-            }
-            LogError::Corrupt(Corruption {
-                reason: CorruptReason::Missing { next },
-                offset,
-                path,
-                ..
-            }) => (path, Some(*offset..*next)),
-            LogError::Corrupt(found) if found.reason == CorruptReason::NoStore => {
-                (&found.path, None)
-            }
-            LogError::Corrupt(found) => (&found.path, Some(found.offset..found.offset.next())),
+            LogError::Corrupt(Corruption { reason, offset, path, .. }) => match reason {
+                // The record itself is intact then.
+                CorruptReason::UnknownOutcome => return None,
+                CorruptReason::Missing { next } => (path, Some(*offset..*next)),
+                CorruptReason::NoStore => (path, None),
+                _ => (path, Some(*offset..offset.next())),
+            },
             LogError::StoreLost { path, offsets } => {
                 (path, Some(offsets.clone()).filter(|it| !it.is_empty()))
             }

@@ -340,7 +340,7 @@ fn entry_findings(
     let mut findings = Vec::new();
     let mut note = |error: LogError| match error {
         LogError::MemberDamaged { .. } => {
-            findings.push(Finding::of_whole(FindingKind::MemberFile, Offset(0), error.to_string()));
+            findings.push(losses::of_file(&error.to_string()));
             Ok(())
         }
         error => Err(error),

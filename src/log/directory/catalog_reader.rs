@@ -291,8 +291,7 @@ impl CatalogReader {
 
     fn is_about_hold(&self, change: &Change) -> bool {
         let Ok(catalog) = self.load() else { return false };
-        let holds =
-            |name: &str| catalog.logs().any(|log| log.cursor(name).is_some_and(|it| it.hold));
+        let holds = |name: &str| catalog.logs().any(|log| log.is_held_by(name));
         match change {
             Change::SetCursors(updates) => updates.iter().any(|(.., update)| holds(&update.name)),
             Change::DeleteCursor { cursor: name, .. } | Change::Group(name, _) => holds(name),

@@ -237,8 +237,7 @@ impl LogSet {
     /// # Errors
     /// `InUse` if it is open for writing, a [`CatalogError`] such as `NoSuchLog`, or an I/O error.
     pub fn delete(&self, name: &LogName) -> Result<(), LogError> {
-        let notes_deletion = self.notes_deletions();
-        self.delete_noting(name, notes_deletion)
+        self.delete_noting(name, self.notes_deletions())
     }
 
     /// Whether a user's deletions are written down for `backup --prune`. In a backup they aren't, since people delete a

@@ -4,6 +4,7 @@
 use std::iter;
 use std::sync::Arc;
 
+use super::sorted;
 use crate::log::catalog::cursor::Cursor;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
@@ -89,13 +90,8 @@ fn read_open(message: &mut MessageReader<'_>) -> Result<OpenTransaction, DecodeE
         let offset = Offset(message.number(4)?);
         Ok(((group, log), PendingCursor { id, offset, note: message.text(5)?.to_owned() }))
     })?;
-    if !logs.is_sorted_by(|one, next| one.0 < next.0)
-        || !cursors.is_sorted_by(|one, next| one.0 < next.0)
-    {
-        return Err(MALFORMED);
-    }
-    let logs = logs.into_iter().collect();
-    Ok(OpenTransaction { started_us, logs, cursors: cursors.into_iter().collect() })
+    let logs = sorted(logs)?.into_iter().collect();
+    Ok(OpenTransaction { started_us, logs, cursors: sorted(cursors)?.into_iter().collect() })
 }
 
 pub(in crate::log) fn write_number_edit(message: &mut MessageWriter, edit: &NumberEdit) {
