@@ -150,6 +150,10 @@ impl ReplicaState {
         self.applied.map_or(0, |applied| applied.index + 1)
     }
 
+    fn change(&mut self, change: impl FnOnce(&mut Catalog)) {
+        change(Arc::make_mut(&mut self.catalog));
+    }
+
     /// Remembers the fingerprint of the entry that was just applied.
     fn note_fingerprint(&mut self) {
         if self.history.len() == MAX_HISTORY {

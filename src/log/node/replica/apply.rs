@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::Replica;
 use super::applied_log::AppliedLog;
 use super::round::Command;
 use super::wal_entry::WalEntry;
-use super::{Replica, ReplicaState};
 use crate::locks::Mutex;
-use crate::log::catalog::{Catalog, Checkpoint, Edit, Extent, LogEntry, StoredLog};
+use crate::log::catalog::{Checkpoint, Edit, Extent, LogEntry, StoredLog};
 use crate::log::copies::restore::VerifiedChunk;
 use crate::log::format::frame_source::FrameSource;
 use crate::log::format::message::DecodeError;
@@ -92,12 +92,7 @@ impl Replica {
 
             // The caller also takes each call for progress, or a round with many new logs would look like a stalled
             // disk.
-            if command.creates_log()
-                || matches!(
-                    command,
-                    Command::Append(..) | Command::AppendPack(..) | Command::Delete
-                )
-            {
+            if command.creates_log() || command.appends() || matches!(command, Command::Delete) {
                 changed(*log);
             }
         }
@@ -314,12 +309,6 @@ impl Replica {
         state.logs.insert(id, log);
         state.reshaped_before = entry.index + 1;
         Ok(())
-    }
-}
-
-impl ReplicaState {
-    pub(super) fn change(&mut self, change: impl FnOnce(&mut Catalog)) {
-        change(Arc::make_mut(&mut self.catalog));
     }
 }
 
@@ -815,11 +804,8 @@ impl Replica {
             if outcomes.complete_from() > log.extent().append_offset {
                 self.checkpoint()?;
             }
-            let extent = log.extent();
-            let extent = Extent {
-                first_local: self.first_retained(&log.name, extent.first_local),
-                ..extent
-            };
+            let mut extent = log.extent();
+            extent.first_local = self.first_retained(&log.name, extent.first_local);
             rewound(&outcomes, &self.numbers(&log.name), extent).save(&log.dir)?;
         }
         Ok(())

@@ -5,7 +5,7 @@
 //!
 //! Invariant: a compressed round creates no log, so its size alone bounds the disk space that it needs.
 
-use super::round::{Command, Round};
+use super::round::Round;
 use crate::log::format::compression;
 use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
 
@@ -31,10 +31,7 @@ pub(crate) fn compress_round(plain: &[u8]) -> Option<Vec<u8>> {
     let round = Round::decode(plain).ok()?;
     let creates_log = round.commands.iter().any(|(_, it)| it.creates_log());
     // Pausing the appends has to be enough before a rollback to a version that can't decompress rounds.
-    let appends = round
-        .commands
-        .iter()
-        .any(|(_, it)| matches!(it, Command::Append(..) | Command::AppendPack(..)));
+    let appends = round.commands.iter().any(|(_, it)| it.appends());
     if creates_log || !appends || plain.len() > MAX_PLAIN_BYTES {
         return None;
     }

@@ -123,12 +123,8 @@ pub(super) fn move_segments(copy: LogCopy, to: &LogDir) -> Result<(), LogError> 
     let from = copy.receiver.log.dir().clone();
     copy.close()?;
     for base in from.list()?.segments.iter().map(|files| files.base) {
-        for (old, new) in [
-            (from.store_path(base), to.store_path(base)),
-            (from.index_path(base), to.index_path(base)),
-        ] {
-            to.rename(&old, &new)?;
-        }
+        to.rename(&from.store_path(base), &to.store_path(base))?;
+        to.rename(&from.index_path(base), &to.index_path(base))?;
     }
     to.sync()
 }

@@ -130,6 +130,10 @@ impl<'a> Command<'a> {
             || matches!(self, Command::Replace(_))
     }
 
+    pub(super) const fn appends(&self) -> bool {
+        matches!(self, Command::Append(..) | Command::AppendPack(..))
+    }
+
     pub(super) const fn creates_log(&self) -> bool {
         matches!(self, Command::Create(..) | Command::Stage(_))
     }

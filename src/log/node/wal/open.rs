@@ -321,10 +321,7 @@ impl MemberLog {
         }
         let is_there =
             |offset: &u64| (snapshot.next_offset.0..self.log.append_offset().0).contains(offset);
-        match offset.filter(is_there) {
-            Some(offset) => self.entry_of(Offset(offset)).map(Some),
-            None => Ok(None),
-        }
+        offset.filter(is_there).map(|offset| self.entry_of(Offset(offset))).transpose()
     }
 
     /// Checks each batch of the newest records.
@@ -544,14 +541,11 @@ impl MemberLog {
             return Ok(Vec::new());
         }
         let dir = &files.dir;
-        let id = rewrite_if_damaged(
-            &dir.path(FileKind::Id),
-            |bytes| {
-                item::is_single(bytes)
-                    && NodeIdentity::load(dir).is_ok_and(|it| it == self.identity)
-            },
-            || NodeIdentity::save(&self.identity, dir),
-        )?;
+        let has_identity = |bytes: &[u8]| {
+            item::is_single(bytes) && NodeIdentity::load(dir).is_ok_and(|it| it == self.identity)
+        };
+        let id =
+            rewrite_if_damaged(&dir.path(FileKind::Id), has_identity, || self.identity.save(dir))?;
         let vote = rewrite_if_damaged(
             &dir.path(FileKind::Vote),
             |bytes| item::is_single(bytes) && Vote::load(dir).is_ok_and(|it| it == files.vote),

@@ -38,23 +38,19 @@ impl ControlItem {
     }
 
     pub(super) fn decode(message: &[u8]) -> Result<ControlItem, DecodeError> {
-        let fields = item::decode(FileKind::Control, message, |message| {
+        let (start, entries, cut, is_done) = item::decode(FileKind::Control, message, |message| {
             let start = message.message(START, read_start)?;
             let entries = message.repeated(ENTRY, read_entry)?;
             let cut = message.message(CUT, |message| message.optional_number(1))?;
             Ok((start, entries, cut, message.flag(DONE)?))
         })?;
-        Ok(match fields {
-            (Some(start), entries, None, false) if entries.is_empty() => start,
-            (None, entries, None, false) if !entries.is_empty() => ControlItem::Entries(entries),
-            (None, entries, Some(after), false) if entries.is_empty() => ControlItem::Cut { after },
-            (None, entries, None, true) if entries.is_empty() => ControlItem::Done,
-            _ => {
-                return Err(DecodeError::Damage(
-                    "it has an item that says nothing, or several things",
-                ));
-            }
-        })
+        match (start, &entries[..], cut, is_done) {
+            (Some(start), [], None, false) => Ok(start),
+            (None, [_, ..], None, false) => Ok(ControlItem::Entries(entries)),
+            (None, [], Some(after), false) => Ok(ControlItem::Cut { after }),
+            (None, [], None, true) => Ok(ControlItem::Done),
+            _ => Err(DecodeError::Damage("it has an item that says nothing, or several things")),
+        }
     }
 }
 
