@@ -223,9 +223,8 @@ impl AppendArgs {
         let has_lines = self.format == InputFormat::Line;
         if self.delimiter.is_some() && !has_lines {
             let message = "--delimiter is for --format line: the other formats have their own";
-            return Err(
-                Failure::usage(message).hint("leave out --delimiter (also PROGLOG_DELIMITER)")
-            );
+            let hint = "leave out --delimiter (also PROGLOG_DELIMITER)";
+            return Err(Failure::usage(message).hint(hint));
         }
         if self.key_separator.is_some() && !has_lines {
             let hint = "leave out -K; records in JSON have a field `key`";
@@ -236,17 +235,16 @@ impl AppendArgs {
             return Err(Failure::usage("-Z is not for --format json").hint(hint));
         }
 
-        if let Some(topic) =
-            self.topic.as_ref().filter(|_| self.expect_offset.or(self.first_offset).is_some())
+        if let Some(topic) = &self.topic
+            && self.expect_offset.or(self.first_offset).is_some()
         {
             let message = "--expect-offset and --first-offset are for one log: each partition has its own offsets";
             return Err(Failure::usage(message)
                 .hint(format!("name one partition, as with --log {}", topic.alone())));
         }
         if self.topic.as_ref().is_some_and(LogName::is_default) {
-            return Err(
-                Failure::usage("the default log has no partitions").hint("leave out --topic")
-            );
+            let message = "the default log has no partitions";
+            return Err(Failure::usage(message).hint("leave out --topic"));
         }
 
         match self.first_offset {
@@ -390,11 +388,8 @@ impl RotationArgs {
 
     pub(super) fn limits(&self) -> Retention {
         let RotationArgs { retain_age, retain_bytes, .. } = *self;
-        Retention::default().with(&LogSettings {
-            retain_age,
-            retain_bytes,
-            ..LogSettings::default()
-        })
+        let settings = LogSettings { retain_age, retain_bytes, ..LogSettings::default() };
+        Retention::default().with(&settings)
     }
 
     pub(super) fn to_config(&self, segment_bytes: u64) -> RotationConfig {
@@ -430,10 +425,8 @@ impl RotationArgs {
         let remedy = if context.log.is_default() {
             "--retain-bytes or --retain-age".to_owned()
         } else {
-            fill_name(
-                "`proglog logs set NAME --retain-bytes SIZE`",
-                &context.log_in_hints().to_string(),
-            )
+            let log = context.log_in_hints().to_string();
+            fill_name("`proglog logs set NAME --retain-bytes SIZE`", &log)
         };
         context
             .note(&format!("the log has no limit, so nothing is removed; set one with {remedy}"));

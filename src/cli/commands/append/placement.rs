@@ -79,22 +79,19 @@ impl<'a> Placement<'a> {
         match check.finish() {
             Err(error) if self.is_partitioner_named => {
                 self.context.note(&format!("{error}, but {own} is used, as --partitioner says"));
-                Ok(())
             }
             Err(error @ CatalogError::PartitionerMismatch { fits, .. }) => {
                 let hint = format!(
                     "add `--partitioner {fits}` to keep each key in its partition, or `--partitioner {own}` to use \
                      that one all the same"
                 );
-                Err(failure(error).field("partitioner", fits).hint(hint))
+                return Err(failure(error).field("partitioner", fits).hint(hint));
             }
-            Err(error) => Err(failure(error)),
-            Ok(Some(warning)) => {
-                self.context.note(&warning);
-                Ok(())
-            }
-            Ok(None) => Ok(()),
+            Err(error) => return Err(failure(error)),
+            Ok(Some(warning)) => self.context.note(&warning),
+            Ok(None) => {}
         }
+        Ok(())
     }
 }
 

@@ -50,13 +50,13 @@ pub(super) fn append(
 
     let newest_us = status.as_ref().and_then(|status| status.ends.last_timestamp_us);
     LogNotes::new(context, false).check_time(newest_us);
+    let max_record_bytes =
+        status.as_ref().map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.max_record_bytes);
     let mut target = Target {
         sink: &ServerLog { server: &server, name: &name, newest_us },
         placement: None,
         next_offset: None,
-        max_record_bytes: status
-            .as_ref()
-            .map_or(DEFAULT_MAX_RECORD_BYTES, |it| it.max_record_bytes),
+        max_record_bytes,
         max_batch_bytes: MAX_BATCH_BYTES,
         raise_limit: if status.is_some() { RAISE_LIMIT } else { ASSUMED_LIMIT },
         pipe: None,

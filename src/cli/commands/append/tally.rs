@@ -38,9 +38,8 @@ struct PartitionTally {
 
 impl Tally {
     pub(crate) fn add(&mut self, partition: u32, appended: &Appended) {
-        let Appended {
-            first_offset: Offset(first_offset), last_offset: Offset(last_offset), ..
-        } = *appended;
+        let Offset(first_offset) = appended.first_offset;
+        let Offset(last_offset) = appended.last_offset;
         let new = PartitionTally { partition, records: 0, first_offset, last_offset };
         let tally = self.partitions.entry(partition).or_insert(new);
         tally.records += last_offset + 1 - first_offset;
@@ -100,11 +99,9 @@ impl Tally {
             return format!("appended {records}");
         };
         let durability = durability.as_str();
-        if self.partitions.len() > 1 {
-            return format!(
-                "appended {records} to {} partitions ({durability})",
-                self.partitions.len()
-            );
+        let n_partitions = self.partitions.len();
+        if n_partitions > 1 {
+            return format!("appended {records} to {n_partitions} partitions ({durability})");
         }
         let PartitionTally { partition, first_offset: first, last_offset: last, .. } = only;
         let place =
