@@ -113,7 +113,7 @@ pub(crate) fn run(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let (server, change, done) = match args.command {
+    let (server, change, mut done) = match args.command {
         ClusterCommand::Status { check, server } => return status(&server, check, context, out),
         ClusterCommand::Init(args) => return init::run(&args, context, out),
         ClusterCommand::Recover(args) => return recover::run(&args, context, out),
@@ -136,13 +136,10 @@ pub(crate) fn run(
     };
 
     let server = server.client(DEFAULT_SERVER)?;
-    let done = match &change {
-        ClusterChange::Remove(name) => {
-            let before = server.call(server.client.cluster())?;
-            format!("{done}; {}", quorum_without(name, &before))
-        }
-        _ => done,
-    };
+    if let ClusterChange::Remove(name) = &change {
+        let before = server.call(server.client.cluster())?;
+        done += &format!("; {}", quorum_without(name, &before));
+    }
 
     server.call(server.client.change_cluster(change))?;
     print_result(out, context.output, &done, &json!({ "done": done }))?;
@@ -246,9 +243,8 @@ fn print(
     let rollback = rollback.map(|status| format!("; a rollback {status}")).unwrap_or_default();
     writeln!(out, "cluster {:016x}, as {} sees it{rollback}", cluster.id, cluster.seen_by)?;
 
-    let width = |texts: &mut dyn Iterator<Item = usize>| texts.max().unwrap_or_default();
-    let name = width(&mut cluster.servers.iter().map(|server| server.name.len())).max(4);
-    let version = width(&mut cluster.servers.iter().map(|server| server.version.len())).max(7);
+    let name = cluster.servers.iter().map(|server| server.name.len()).fold(4, usize::max);
+    let version = cluster.servers.iter().map(|server| server.version.len()).fold(7, usize::max);
     writeln!(
         out,
         "\n{:name$}  ROLE      NEXT OFFSET        LAG  BEHIND  DISK     CLOCK  HEARD     SCRUBBED    {:version$}  CLIENTS AT",

@@ -142,12 +142,9 @@ fn rollback(context: &Context) -> Option<RollbackStatus> {
 }
 
 fn n_others(context: &Context) -> u64 {
-    match named_log::n_others(context) {
-        Err(error @ LogError::Catalog(_)) => {
-            context.note(&format!("{error}; `proglog verify` says what to do"))
-        }
-        Err(_) => {}
-        Ok(n_others) => return n_others,
+    let counted = named_log::n_others(context);
+    if let Err(error @ LogError::Catalog(_)) = &counted {
+        context.note(&format!("{error}; `proglog verify` says what to do"));
     }
-    0
+    counted.unwrap_or(0)
 }

@@ -121,12 +121,9 @@ pub(crate) fn run(
         Ok(target)
     };
 
-    backup::restore(from, open, args.compress, args.accept_loss, context, out).map_err(
-        |error| match error.downcast() {
-            Ok(failure) => explain(failure, from, &context.root).into(),
-            Err(error) => error,
-        },
-    )?;
+    if let Err(error) = backup::restore(from, open, args.compress, args.accept_loss, context, out) {
+        return Err(explain(error.downcast::<Failure>()?, from, &context.root).into());
+    }
 
     copy_time::note(context);
     note_restored_retention(context);

@@ -65,15 +65,14 @@ pub(super) fn run(
         client.add_rules(&denies).map_err(failed)?;
     }
     if !allows.is_empty() {
-        let mut added = client.add_rules(&allows).map_err(failed);
-        if let Err(failure) = &mut added
-            && !denies.is_empty()
-        {
+        client.add_rules(&allows).map_err(|error| {
+            let mut failure = failed(error);
+            if !denies.is_empty() {
+                let stored = "the deny rules are stored, but adding the others failed: ";
+                failure.message.insert_str(0, stored);
+            }
             failure
-                .message
-                .insert_str(0, "the deny rules are stored, but adding the others failed: ");
-        }
-        added?;
+        })?;
     }
 
     differences::of_rules(denies.iter().chain(&allows));

@@ -105,17 +105,14 @@ impl BucketArgs {
         local_time::note(context, self.at);
         let at_us = self.at.map(|at| at.to_micros(now_us()));
         let runtime = runtime()?;
-        let mut restore = runtime
-            .block_on(Restore::prepare(Arc::clone(&bucket), scope, at_us, dir))
-            .map_err(|error| {
-                let failure = Failure::from(&error);
-                if failure.code == StableCode::NoSuchLog {
-                    failure.hint(format!("if it was deleted, give --at a time before that; `proglog bucket verify {url}` lists the \
-                         current logs and the saved times"))
-                } else {
-                    failure
-                }
-            })?;
+        let prepared = runtime.block_on(Restore::prepare(Arc::clone(&bucket), scope, at_us, dir));
+        let mut restore = prepared.map_err(|error| match Failure::from(&error) {
+            failure if failure.code == StableCode::NoSuchLog => failure.hint(format!(
+                "if it was deleted, give --at a time before that; `proglog bucket verify {url}` lists the \
+                 current logs and the saved times"
+            )),
+            failure => failure,
+        })?;
         restore.accepts_loss = accepts_loss;
         check_objects(&restore, &bucket.url)?;
 
