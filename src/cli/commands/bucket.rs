@@ -229,12 +229,8 @@ fn print_verified(
 
     let rows = logs.iter().map(|(name, log)| {
         let packed_bytes = binary_bytes(log.copy.packs.iter().map(|pack| pack.info.n_bytes).sum());
-        [
-            name.to_string(),
-            lowest(name, &log.copy).to_string(),
-            log.copy.end.to_string(),
-            packed_bytes,
-        ]
+        let lowest = lowest(name, &log.copy);
+        [name.to_string(), lowest.to_string(), log.copy.end.to_string(), packed_bytes]
     });
     print_table(out, ["LOG", " LOWEST", " NEXT", " IN PACKS"], rows)?;
     saved.iter().try_for_each(|time| writeln!(out, "saved: {time}"))?;

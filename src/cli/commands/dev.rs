@@ -234,10 +234,8 @@ fn words_of(flag: &str, values: &[OsString]) -> Vec<OsString> {
     if values.is_empty() {
         return vec![flag.into()];
     }
-    values
-        .iter()
-        .map(|value| OsString::from_iter([flag.into(), "=".into(), value.clone()]))
-        .collect()
+    let word = |value: &OsString| OsString::from_iter([flag.into(), "=".into(), value.clone()]);
+    values.iter().map(word).collect()
 }
 
 fn serve_command() -> Command {
@@ -285,10 +283,8 @@ impl FromArgMatches for ServeFlags {
             if matches.value_source(id) == Some(ValueSource::CommandLine) {
                 let values =
                     if arg.get_action().takes_values() { matches.get_raw(id) } else { None };
-                flags.insert(
-                    flag_of(arg),
-                    values.into_iter().flatten().map(OsString::from).collect(),
-                );
+                let values = values.into_iter().flatten().map(OsString::from);
+                flags.insert(flag_of(arg), values.collect());
             }
         }
         Ok(ServeFlags(flags))
@@ -362,12 +358,9 @@ impl TopicSpec {
 
     fn accept(&self, server: &ServeArgs, own: Option<&LogEntry>) -> Result<Accepted, Failure> {
         server.standalone_topic_settings().accept(&self.settings, own).map_err(|failure| {
-            Failure::usage(format!(
-                "--topic {}: {}",
-                self.name,
-                failure.message.unwrap_or_default()
-            ))
-            .hint(format!("settings have Kafka's names and values, as in --topic {EXAMPLE}"))
+            let reason = failure.message.unwrap_or_default();
+            Failure::usage(format!("--topic {}: {reason}", self.name))
+                .hint(format!("settings have Kafka's names and values, as in --topic {EXAMPLE}"))
         })
     }
 

@@ -336,14 +336,8 @@ fn member_row(member: GroupMember) -> [String; 6] {
     });
     let assignment = Vec::from_iter(assigned).join(" ");
     let instance = member.instance.unwrap_or_else(|| NONE.to_owned());
-    [
-        member.id,
-        instance,
-        member.client_id,
-        member.host,
-        assignment,
-        member.protocol.name().to_owned(),
-    ]
+    let protocol = member.protocol.name().to_owned();
+    [member.id, instance, member.client_id, member.host, assignment, protocol]
 }
 
 fn partition_row(partition: &GroupPartition) -> [String; 8] {

@@ -25,6 +25,7 @@ use crate::cli::system::{log_dir, named_log};
 use crate::log::{
     CatalogError, CatalogReader, Finding, LogEntry, LogError, LogName, Report, Verdict,
 };
+use crate::text::printable::printable;
 
 const DETAILS: &str = "\
 Checks every frame, checksum, offset and timestamp, and that each index agrees with its store, and
@@ -185,16 +186,9 @@ fn print_findings(
     context: &Context,
     out: &mut impl Write,
 ) -> io::Result<()> {
-    for finding in &checked.report.findings {
-        writeln!(
-            out,
-            "{prefix}segment {}, position {}, offset {}: {}: {}",
-            finding.segment,
-            finding.position,
-            finding.offset,
-            finding.kind.as_str(),
-            crate::text::printable::printable(&finding.message)
-        )?;
+    for Finding { segment, position, offset, kind, message } in &checked.report.findings {
+        let place = format!("segment {segment}, position {position}, offset {offset}");
+        writeln!(out, "{prefix}{place}: {}: {}", kind.as_str(), printable(message))?;
     }
     if let Some(readable) = &checked.readable {
         writeln!(out, "{prefix}{}", context.complete(&readable.warning()))?;

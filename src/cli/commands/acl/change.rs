@@ -16,7 +16,7 @@ use crate::cli::reporting::streams::stderr;
 use crate::client::kafka::{KafkaClient, KafkaError, KafkaErrorKind};
 use crate::error::StableCode;
 use crate::log::access::{AclRule, PatternType, Permission, ResourceType, WILDCARD};
-use crate::text::words::{counted, named_up_to};
+use crate::text::words::{counted, named};
 use crate::wire::kafka::acls::AclBinding;
 
 const ADD_DETAILS: &str = "\
@@ -81,10 +81,8 @@ pub(super) fn add(args: &AddArgs, context: &Context, out: &mut impl Write) -> an
     let (old, new): (Vec<_>, Vec<_>) = rules.iter().partition(|rule| stored.contains(*rule));
     print(new, context, out)?;
     if !old.is_empty() {
-        context.note(&format!(
-            "the server already had {} of these",
-            counted(old.len() as u64, "rule")
-        ));
+        let n_rules = counted(old.len() as u64, "rule");
+        context.note(&format!("the server already had {n_rules} of these"));
     }
     differences::of_rules(&rules);
     warn_of_impossible_topics(&rules);
@@ -113,18 +111,15 @@ pub(super) fn remove(
     context: &Context,
     out: &mut impl Write,
 ) -> anyhow::Result<Exit> {
-    let named = args.rules.rules()?;
+    let rules = args.rules.rules()?;
     let admin = args.server.connect(context)?;
     let stored = stored_rules(&admin.client).map_err(|error| admin.failed(error))?;
     let (found, missing): (Vec<_>, Vec<_>) =
-        named.into_iter().partition(|rule| stored.contains(rule));
+        rules.into_iter().partition(|rule| stored.contains(rule));
     if found.is_empty() {
-        let missing =
-            named_up_to("rule", &Vec::from_iter(missing.iter().map(|it| format!("`{it}`"))), 3);
-        let message = format!(
-            "nothing was removed: the server doesn't have the {}",
-            missing.unwrap_or_default()
-        );
+        let missing = Vec::from_iter(missing.iter().map(|it| format!("`{it}`")));
+        let rules = named("rule", &missing).unwrap_or_default();
+        let message = format!("nothing was removed: the server doesn't have the {rules}");
         let hint = "`acl list` shows the stored rules; the operation, --prefixed, --host and --deny have to fit, too";
         return Err(Failure::new(StableCode::NoSuchRule, message).hint(hint).into());
     }

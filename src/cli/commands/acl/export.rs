@@ -15,6 +15,7 @@ use crate::client::kafka::KafkaClient;
 use crate::error::StableCode;
 use crate::security::check_stored_name;
 use crate::text::words::named_up_to;
+use crate::wire::kafka::acls::AclBinding;
 
 const DETAILS: &str = "\
 Prints one line of JSON for each rule, with the deny rules first. It needs `Describe` on the cluster, or `admin`
@@ -49,11 +50,8 @@ pub(super) fn run(
         match rule.to_rule() {
             Ok(rule) => valid.push(rule),
             Err(reason) => {
-                let principal = &rule.principal;
-                tracing::warn!(
-                    "an import will reject a rule for {principal} on {}: {reason}",
-                    rule.name
-                );
+                let AclBinding { principal, name, .. } = rule;
+                tracing::warn!("an import will reject a rule for {principal} on {name}: {reason}");
             }
         }
     }
@@ -63,11 +61,9 @@ pub(super) fn run(
 
     // After a restore a server has no rules, and a regular export must not replace the saved ones then.
     if lines.is_empty() {
-        let failure = Failure::new(StableCode::Acl, "the server has no rules to export")
-            .exit(Exit::Precondition);
-        return Err(failure
-            .hint("if it was restored, import the rules that you have saved")
-            .into());
+        let failure = Failure::new(StableCode::Acl, "the server has no rules to export");
+        let hint = "if it was restored, import the rules that you have saved";
+        return Err(failure.exit(Exit::Precondition).hint(hint).into());
     }
 
     lines.iter().try_for_each(|line| print_json(out, line))?;

@@ -104,11 +104,8 @@ pub(super) fn print(
             line.host,
         ]
     });
-    print_table(
-        out,
-        ["PERMISSION", "PRINCIPAL", "OPERATION", "RESOURCE", "PATTERN", "NAME", "HOST"],
-        rows,
-    )
+    let headings = ["PERMISSION", "PRINCIPAL", "OPERATION", "RESOURCE", "PATTERN", "NAME", "HOST"];
+    print_table(out, headings, rows)
 }
 
 fn named<T: Copy>(word: &str, all: &[T], name: fn(T) -> &'static str) -> Result<T, String> {

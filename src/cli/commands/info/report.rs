@@ -117,6 +117,7 @@ impl Info {
         let first_readable = log.first_readable();
         let lowest = log.log_start()?.max(start);
         let ends = log.ends()?;
+        let first_us = if first_readable == lowest { ends.first_timestamp_us } else { None };
         let recovery = log.checked_recovery()?;
         let packs = log.pack_status_from(start);
 
@@ -135,11 +136,7 @@ impl Info {
             records: log.gaps().n_records(lowest..stable),
             removed: packs.n_removed,
             is_compacted: packs.was_compacted(),
-            first_time: if first_readable == lowest {
-                ends.first_timestamp_us.map(display_time)
-            } else {
-                None
-            },
+            first_time: first_us.map(display_time),
             last_time: ends.last_timestamp_us.map(display_time),
             segments: log.segments().len() as u64,
             bytes: log.size_bytes(),
@@ -235,13 +232,11 @@ fn start_in_cluster(logs: &CatalogReader, log: &LogEntry) -> Offset {
 
 impl Serving {
     fn rows(&self) -> Vec<(&'static str, String)> {
+        let rejected = self.refusal.as_ref().map(|code| format!("rejected: {code}"));
         let mut rows = vec![
             ("durability", self.durability.to_owned()),
             ("max record", exact_bytes(self.max_record_bytes)),
-            (
-                "appends",
-                self.refusal.as_ref().map_or("accepted".into(), |code| format!("rejected: {code}")),
-            ),
+            ("appends", rejected.unwrap_or_else(|| "accepted".into())),
         ];
         if self.unconfirmed {
             rows.push(("offsets", "unconfirmed; other nodes may have more".to_owned()));

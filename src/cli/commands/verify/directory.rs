@@ -126,14 +126,14 @@ impl<'a> VerifiedLog<'a> {
 }
 
 /// The result of one log's check.
-pub(super) struct LogExit {
-    pub(super) log: LogName,
-    pub(super) exit: Exit,
+struct LogExit {
+    log: LogName,
+    exit: Exit,
 }
 
 /// Checks each log, or each one of a topic, even after one has failed. `take` gets each result with the context of its
 /// log.
-pub(super) fn verify_all(
+fn verify_all(
     topic: Option<&LogName>,
     context: &Context,
     mut take: impl FnMut(Checked, &Context) -> io::Result<()>,

@@ -117,13 +117,10 @@ impl ChosenBucketState {
     ) -> Result<(PathBuf, DownloadFolder), Failure> {
         self.check_uploaded(accepts_loss)?;
         let folder = DownloadFolder::create(self.restore.object_bytes())?;
-        context.note(&format!(
-            "downloading the state of {} into {}",
-            self.time(),
-            folder.path().display()
-        ));
+        let path = folder.path();
+        context.note(&format!("downloading the state of {} into {}", self.time(), path.display()));
 
-        let dir = folder.path().join("topics");
+        let dir = path.join("topics");
         let bar = progress::of_records(context, "downloading", self.restore.n_records());
         let downloaded =
             self.runtime
@@ -160,11 +157,8 @@ impl ChosenBucketState {
         accepts_loss: bool,
     ) -> Result<(), Failure> {
         for (topic, live) in deleted {
-            let Some(later_us) =
-                self.runtime.block_on(self.restore.later_state_of(topic, *live))?
-            else {
-                continue;
-            };
+            let later_us = self.runtime.block_on(self.restore.later_state_of(topic, *live))?;
+            let Some(later_us) = later_us else { continue };
             let later = display_time(later_us);
             let message = format!(
                 "the state of {later} has more records of the deleted topic {topic} than that of {}, and a second \
