@@ -285,12 +285,10 @@ impl Client {
     async fn bound_to_topic(&self, name: &LogName) -> Result<Client, ClientError> {
         let topic = match self.describe_topic(name).await {
             // Only the list has a topic that is being restored.
-            Err(error) if error.stable_code() == StableCode::TopicRestoring => self
-                .list_topics()
-                .await?
-                .into_iter()
-                .find(|topic| topic.name == *name)
-                .ok_or(error)?,
+            Err(error) if error.stable_code() == StableCode::TopicRestoring => {
+                let topics = self.list_topics().await?;
+                topics.into_iter().find(|topic| topic.name == *name).ok_or(error)?
+            }
             described => described?,
         };
         let first = &topic.logs[0];
@@ -718,10 +716,9 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] with the code `change_refused`, and the reason in its message; or a timeout.
     pub(crate) async fn change_cluster(&self, change: ClusterChange) -> Result<(), ClientError> {
-        let request = v1::ChangeClusterRequest { change: Some(change.into()) };
-        let call = |mut connection: Connection| {
-            let request = request.clone();
-            async move { connection.cluster_calls.change_cluster(request).await }
+        let request = &v1::ChangeClusterRequest { change: Some(change.into()) };
+        let call = |mut connection: Connection| async move {
+            connection.cluster_calls.change_cluster(request.clone()).await
         };
         // Changes aren't idempotent, so one that may have taken effect isn't retried.
         self.change_once(call).await.map(drop)

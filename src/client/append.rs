@@ -139,11 +139,6 @@ impl<'a> BatchSend<'a> {
         true
     }
 
-    async fn back_off(&mut self, failed: AttemptFailure) -> Result<(), ClientError> {
-        let paused = self.client.back_off(&mut self.backoff, failed.clone()).await;
-        paused.map_err(|_| self.final_error(failed))
-    }
-
     fn acknowledged(self, response: &v1::ProduceBatchResponse) -> Result<Appended, ClientError> {
         let first = Offset(response.first_offset);
         let last = Offset(response.last_offset);
@@ -171,7 +166,8 @@ impl<'a> BatchSend<'a> {
             let reason = self.client.error(failed.clone()).to_string();
             self.indeterminate = Some(reason);
         }
-        self.back_off(failed).await.map(|()| None)
+        let paused = self.client.back_off(&mut self.backoff, failed.clone()).await;
+        paused.map(|()| None).map_err(|_| self.final_error(failed))
     }
 
     /// Returns the error to report when retries end: the last failure, unless an earlier attempt may have appended the

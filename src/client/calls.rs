@@ -303,9 +303,8 @@ impl Client {
         let listed = async { connection.logs.clone().list_logs(request).await };
         let listed = self.await_response(connection, self.call_timeout(), listed).await?;
         let log = listed.into_inner().logs.pop().and_then(v1::LogSummary::parse);
-        self.shared
-            .log
-            .bind(&log.ok_or_else(|| AttemptFailure::Protocol("it has no log".to_owned()))?);
+        let log = log.ok_or_else(|| AttemptFailure::Protocol("it has no log".to_owned()))?;
+        self.shared.log.bind(&log);
         Ok(())
     }
 

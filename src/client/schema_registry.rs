@@ -264,10 +264,8 @@ impl SchemaRegistry {
     }
 
     async fn get(&self, path: &str) -> Result<(StatusCode, Bytes), RegistryError> {
-        let mut request = self
-            .server
-            .request(path)
-            .header(ACCEPT, "application/vnd.schemaregistry.v1+json, application/json");
+        let media_types = "application/vnd.schemaregistry.v1+json, application/json";
+        let mut request = self.server.request(path).header(ACCEPT, media_types);
         if let Some(login) = &self.login {
             request = request.header(AUTHORIZATION, login.current().as_bytes());
         }

@@ -170,10 +170,8 @@ impl TopicProducer {
     /// Adds the partitions that are new. The others stay bound to their ids, so that no record reaches a topic that was
     /// deleted and created again.
     pub(super) fn add_partitions(&mut self, all: &[LogSummary]) {
-        let is_same_topic = self
-            .partitions
-            .first()
-            .is_none_or(|(_, known)| all.first().is_some_and(|first| first.id == known.id));
+        let first_id = all.first().map(|first| first.id);
+        let is_same_topic = self.logs().next().is_none_or(|known| Some(known.id) == first_id);
         for log in all.iter().skip(self.partitions.len()).filter(|_| is_same_topic) {
             let client = self.client.log(&log.name);
             client.shared.log.bind(log);

@@ -95,12 +95,9 @@ impl BrokerConnection {
         let length = self.check_length(length)?;
         let response = self.receive(length).await.map_err(|error| self.broken(&error))?;
         decode_response::<Q>(response, version, self.n_requests).map_err(|reason| {
-            let message = format!(
-                "the response of {} to {} is malformed: {}",
-                self.address,
-                Q::API.name(),
-                reason.0
-            );
+            let address = &self.address;
+            let api = Q::API.name();
+            let message = format!("the response of {address} to {api} is malformed: {}", reason.0);
             KafkaErrorKind::Protocol.because(message).hint(CHECK_PORT)
         })
     }
@@ -224,7 +221,6 @@ fn tls_rejection(address: &Address, error: &io::Error) -> Option<KafkaError> {
         }
         _ => "check that this listener uses TLS 1.2 or 1.3",
     };
-    Some(
-        KafkaErrorKind::Login.because(format!("TLS with {address} has failed: {error}")).hint(hint),
-    )
+    let message = format!("TLS with {address} has failed: {error}");
+    Some(KafkaErrorKind::Login.because(message).hint(hint))
 }
