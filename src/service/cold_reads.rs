@@ -38,13 +38,9 @@ pub(super) async fn unless_evicted<T: Send + 'static>(
             Some(Attempt::Waiting(pending)) => wait(pending, deadline).await?,
             None => {
                 // Without evicted records, the start may have been raised since the disk was read.
-                let start = log.evicted()?.map_or(lowest, |evicted| evicted.offsets.start);
-                return Err(LogError::OutOfRange {
-                    offset: missed.min(offset),
-                    lowest: start,
-                    next,
-                }
-                .into());
+                let lowest = log.evicted()?.map_or(lowest, |evicted| evicted.offsets.start);
+                let offset = missed.min(offset);
+                return Err(LogError::OutOfRange { offset, lowest, next }.into());
             }
         }
     }

@@ -12,6 +12,7 @@ mod scrub_state;
 mod waits;
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -168,12 +169,9 @@ impl HealthState {
 
     pub(crate) fn export(self: Arc<Self>, metrics: &Metrics) {
         let Some(scrub) = self.scrub.clone() else { return };
-        let damage = |finding: Finding| DamageStats {
-            offsets: finding
-                .offsets
-                .as_ref()
-                .map(|it| format!("{}-{}", it.start, it.end.saturating_sub(1)))
-                .unwrap_or_default(),
+        let describe = |it: Range<u64>| format!("{}-{}", it.start, it.end.saturating_sub(1));
+        let damage = move |finding: Finding| DamageStats {
+            offsets: finding.offsets.map(describe).unwrap_or_default(),
             file: finding.segment.map_or("outcomes".to_owned(), |base| format!("{base}.store")),
             log: finding.log,
         };

@@ -457,11 +457,8 @@ impl Logs {
         let partitions = change.n_partitions();
         // The audit trail has the other changes, with their clients.
         if partitions.is_some() {
-            let verb = if matches!(change.action, TopicAction::Create { .. }) {
-                "created"
-            } else {
-                "changed"
-            };
+            let is_new = matches!(change.action, TopicAction::Create { .. });
+            let verb = if is_new { "created" } else { "changed" };
             tracing::info!(topic, partitions, "a topic was {verb}");
         }
         Ok(())
@@ -630,8 +627,7 @@ impl Logs {
         logs: Vec<LogRef>,
         force: bool,
     ) -> Result<(), ServiceError> {
-        self.commit(Change::Group(name, GroupChange::Delete { logs, force })).await?;
-        Ok(())
+        self.commit(Change::Group(name, GroupChange::Delete { logs, force })).await.map(drop)
     }
 
     /// Deletes a group's offsets in one topic, atomically. Its members may go on consuming other topics.
@@ -642,8 +638,7 @@ impl Logs {
         force: bool,
     ) -> Result<(), ServiceError> {
         let change = self.backend.read_barrier().await?.plan_offset_deletion(name, topic, force)?;
-        self.commit(change).await?;
-        Ok(())
+        self.commit(change).await.map(drop)
     }
 
     /// The log of the first of these cursors that has a hold which the caller may not release.
@@ -802,9 +797,8 @@ fn size_of_log(table: &dyn LogTable, log: &LogEntry) -> u64 {
 /// Fails if a log has records beyond its own retention, or beyond that of the server.
 fn check_retention(log: &RestoredLog, of_server: Retention) -> Result<(), LogError> {
     let Retention { max_age, max_bytes } = of_server.with(&log.entry.settings);
-    let age = Duration::from_micros(
-        log.oldest_us.map_or(0, |oldest_us| now_us().saturating_sub(oldest_us)),
-    );
+    let age_us = log.oldest_us.map_or(0, |oldest_us| now_us().saturating_sub(oldest_us));
+    let age = Duration::from_micros(age_us);
     let settings = &log.entry.settings;
     let whose = |is_own: bool| if is_own { "topic's" } else { "server's" };
     let reason = if let Some(max) = max_age.filter(|max| age > *max) {

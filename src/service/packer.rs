@@ -246,12 +246,9 @@ impl Packer {
         }
         if let Some(metrics) = log.meter().metrics() {
             let status = &state.schedule.status;
+            let PackStatus { dirty_bytes, uncompressed_bytes, .. } = *status;
             metrics.set_packing(policy.map(|policy| PackFigures {
-                dirty_bytes: if policy.compact {
-                    status.dirty_bytes
-                } else {
-                    status.uncompressed_bytes
-                },
+                dirty_bytes: if policy.compact { dirty_bytes } else { uncompressed_bytes },
                 saved_bytes: status.saved_bytes(),
                 last_pass_us: status.last_pass_us,
                 backlog_bytes: self.table.backlogs().get(entry.id).large_bytes,

@@ -82,11 +82,8 @@ pub(crate) fn start_retention(
                 let start = log.offsets().start.max(entry.deleted_to);
                 let gaps = SegmentInfo::gaps_in(&whole.segments());
                 if term.is_some() && table.leading_term() == term {
-                    enforcer.tick(
-                        &whole,
-                        retention,
-                        KeepFrom { for_size, stable: log.stable_offset() },
-                    );
+                    let keep_from = KeepFrom { for_size, stable: log.stable_offset() };
+                    enforcer.tick(&whole, retention, keep_from);
                 }
                 if enforcer.removed_to > start {
                     *removed.entry(entry.name.topic()).or_default() +=

@@ -58,13 +58,8 @@ impl Decoder {
         // Anyone who may produce can write any id into a record, and would learn that schema from the result.
         let subjects =
             Subjects::of_topic(self.log.topic(), (self.may_consume)(&self.schemas.topic));
-        Ok(Some(PreparedDecoder {
-            snapshot,
-            subjects,
-            is_behind,
-            style: self.style,
-            embedding: self.embedding,
-        }))
+        let Decoder { style, embedding, .. } = *self;
+        Ok(Some(PreparedDecoder { snapshot, subjects, is_behind, style, embedding }))
     }
 
     /// The field `decoded` of one record's JSON, after a comma. It is empty if the record names no schema.

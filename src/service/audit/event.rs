@@ -33,12 +33,8 @@ impl Event {
     }
 
     fn of_group(message: &'static str, group: &str, topic: Option<&str>) -> Event {
-        Event {
-            message,
-            group: Some(group.to_owned()),
-            topic: topic.map(str::to_owned),
-            ..Event::default()
-        }
+        let topic = topic.map(str::to_owned);
+        Event { message, group: Some(group.to_owned()), topic, ..Event::default() }
     }
 
     /// The event for a deletion or a change of settings. A new topic and new partitions have none.
@@ -128,11 +124,8 @@ impl Event {
 
     /// Kafka's tools reset a group with the request that a consumer outside of a group commits with.
     pub(crate) fn offsets_set(group: &str, topic: &str) -> Event {
-        Event::of_group(
-            "a group's offsets were reset or committed by a non-member",
-            group,
-            Some(topic),
-        )
+        let message = "a group's offsets were reset or committed by a non-member";
+        Event::of_group(message, group, Some(topic))
     }
 
     pub(crate) fn offsets_deleted(group: &str, topic: &str) -> Event {
@@ -148,11 +141,8 @@ impl Event {
     }
 
     pub(crate) fn transaction_aborted(id: &str) -> Event {
-        Event {
-            message: "an operator aborted a transaction",
-            transactional_id: Some(id.to_owned()),
-            ..Event::default()
-        }
+        let message = "an operator aborted a transaction";
+        Event { message, transactional_id: Some(id.to_owned()), ..Event::default() }
     }
 
     pub(crate) fn schemas_deleted(detail: String, is_permanent: bool) -> Event {

@@ -140,10 +140,8 @@ impl Cut {
         let sync = |log: &CutLog| {
             let CutLog { entry, end, .. } = log.clone();
             async move {
-                logs.backend
-                    .sync_before(&entry.name, entry.id, end)
-                    .await
-                    .map_err(|error| (entry, error))
+                let synced = logs.backend.sync_before(&entry.name, entry.id, end).await;
+                synced.map_err(|error| (entry, error))
             }
         };
         let syncs = Vec::from_iter(self.logs.values().map(sync));
@@ -185,9 +183,8 @@ impl Cut {
     /// About the size on the disk of the records that a manifest lacks.
     pub(super) fn waiting_bytes(&self, manifest: Option<&Manifest>) -> u64 {
         let of_log = |(id, log): (&LogId, &CutLog)| {
-            let copied = manifest
-                .and_then(|manifest| manifest.logs.get(id))
-                .map_or(Offset(0), |log| log.copy.end);
+            let stored = manifest.and_then(|manifest| manifest.logs.get(id));
+            let copied = stored.map_or(Offset(0), |stored| stored.copy.end);
             log.segments.iter().map(|segment| share_of(segment, copied..log.end)).sum::<u64>()
         };
         self.logs.iter().map(of_log).sum()
@@ -232,10 +229,9 @@ impl CutLog {
 
     fn segment_hash(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
-        let sealed = &self.segments[..self.segments.len().saturating_sub(1)];
-        sealed
-            .iter()
-            .for_each(|segment| (segment.base_offset.0, segment.store_bytes).hash(&mut hasher));
+        for sealed in &self.segments[..self.segments.len().saturating_sub(1)] {
+            (sealed.base_offset.0, sealed.store_bytes).hash(&mut hasher);
+        }
         hasher.finish()
     }
 
@@ -243,10 +239,8 @@ impl CutLog {
     pub(super) fn is_pack_due(&self, stored: &ManifestLog) -> bool {
         // The packs of logs that began together are spread over three hours, so that they don't hold up one cut.
         let max_age_us = MAX_UNPACKED_US - self.entry.id.0 % (MAX_UNPACKED_US / 8);
-        let is_old = stored
-            .copy
-            .unpacked
-            .is_some_and(|it| now_us().saturating_sub(it.since_us) >= max_age_us);
+        let age_us = stored.copy.unpacked.map(|it| now_us().saturating_sub(it.since_us));
+        let is_old = age_us.is_some_and(|age_us| age_us >= max_age_us);
         stored.copy.packed_to() < self.end && (self.packs_early || is_old)
     }
 

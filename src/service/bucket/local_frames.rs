@@ -196,13 +196,8 @@ fn admit(frames: Frames, pack: &PackBuilder, replacing: Option<Replacing>) -> Op
 impl PlannedPack {
     /// A pack of the records after a copy's packs, or after all its records.
     pub(super) const fn of(offsets: Range<Offset>, max_bytes: u64) -> PlannedPack {
-        PlannedPack {
-            absorbed: Vec::new(),
-            base: offsets.start,
-            offsets,
-            max_bytes,
-            replacing: None,
-        }
+        let base = offsets.start;
+        PlannedPack { absorbed: Vec::new(), base, offsets, max_bytes, replacing: None }
     }
 }
 

@@ -215,10 +215,8 @@ impl Logs {
         let served = Arc::clone(self.backend.table().bucket()?);
         let (sender, requests) = mpsc::channel(1);
         served.requests.set(sender).ok()?;
-        Some(BucketTask {
-            task: tokio::spawn(run(self.clone(), Arc::clone(&served), requests)),
-            served,
-        })
+        let task = tokio::spawn(run(self.clone(), Arc::clone(&served), requests));
+        Some(BucketTask { served, task })
     }
 }
 

@@ -88,10 +88,8 @@ impl RetainedLog for WholeLog<'_> {
         let of_pack = |offset: &Offset| {
             Some(self.pack_holding(*offset)?.last_timestamp_us).filter(|time| *time > 0)
         };
-        Ok(offsets
-            .iter()
-            .map(|offset| if is_local(offset) { local.next().flatten() } else { of_pack(offset) })
-            .collect())
+        let time = |at: &Offset| if is_local(at) { local.next().flatten() } else { of_pack(at) };
+        Ok(offsets.iter().map(time).collect())
     }
 
     fn seal(&self) -> Result<(), LogError> {

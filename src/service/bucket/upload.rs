@@ -122,10 +122,9 @@ impl<'a> Upload<'a> {
         if highest_start(stored) > start {
             cut.note_removed_records(&log.entry);
         }
-        cut.is_abandoned |= stored
-            .replacement
-            .as_ref()
-            .is_some_and(|new| log.decided.is_overtaken(new.compacted_to));
+        if let Some(new) = &stored.replacement {
+            cut.is_abandoned |= log.decided.is_overtaken(new.compacted_to);
+        }
         match turned {
             Ok(Work::Done) => {}
             Ok(Work::Remains) => cut.waiting.push_back(log.entry.id),

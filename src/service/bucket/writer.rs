@@ -48,14 +48,15 @@ pub(super) struct BucketWriter<'a> {
 
 impl<'a> BucketWriter<'a> {
     pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket, term: u64) -> BucketWriter<'a> {
+        let context = Context { logs, served, term };
         BucketWriter {
-            context: Context { logs, served, term },
+            context,
             cut: None,
             n_abandoned: 0,
             segment_hashes: SegmentHashes::new(),
             current: None,
             has_committed: false,
-            saver: Saver::new(logs, served),
+            saver: Saver::new(context),
             increments: Increments::default(),
             losses: Losses::default(),
             sweeper: Sweeper::default(),
@@ -246,10 +247,8 @@ impl<'a> BucketWriter<'a> {
         self.saver.note_commit(&cut);
         self.losses.note_commit(manifest);
         self.reporter.note_commit(root, manifest, &cut);
-        let is_replacing = cut
-            .logs
-            .keys()
-            .any(|id| manifest.logs.get(id).is_some_and(|log| log.replacement.is_some()));
+        let mut stored = cut.logs.keys().filter_map(|id| manifest.logs.get(id));
+        let is_replacing = stored.any(|log| log.replacement.is_some());
         let work = Work::remains_if(!cut.is_finished || !cut.waiting.is_empty() || is_replacing);
         self.context.served.pause_compaction(work.remains());
         if cut.is_finished {
@@ -307,8 +306,7 @@ impl Drop for BucketWriter<'_> {
 
 /// What a writer remembers between two roots. A new writer needs none of it, since its first commit always saves.
 pub(super) struct Saver<'a> {
-    logs: &'a Logs,
-    served: &'a ServedBucket,
+    context: Context<'a>,
     /// What the next commit saves even if nothing was removed.
     pub(super) due: Save,
     /// The number of truncations before the last finished cut.
@@ -320,15 +318,9 @@ pub(super) struct Saver<'a> {
 }
 
 impl<'a> Saver<'a> {
-    pub(super) fn new(logs: &'a Logs, served: &'a ServedBucket) -> Saver<'a> {
-        Saver {
-            logs,
-            served,
-            due: Save::Always,
-            n_truncations: 0,
-            n_removals: 0,
-            committed_at: Instant::now(),
-        }
+    pub(super) fn new(context: Context<'a>) -> Saver<'a> {
+        let committed_at = Instant::now();
+        Saver { context, due: Save::Always, n_truncations: 0, n_removals: 0, committed_at }
     }
 
     /// The root that replaces `old`, for the manifest `next`, which continues `base` towards a cut.
@@ -342,15 +334,16 @@ impl<'a> Saver<'a> {
             due => due,
         };
         let old = old.without_clock_jump(self.committed_at.elapsed(), now_us);
-        old.followed_by(current, save, self.served.settings.keep, now_us)
+        old.followed_by(current, save, self.context.served.settings.keep, now_us)
     }
 
     /// Whether `next` lacks a log of `base`, or records that an operator may have truncated or let go.
     fn has_manual_removal(&self, base: &Manifest, next: &Manifest) -> bool {
-        if self.served.removals.count(self.logs.backend.cached_catalog()) != self.n_removals {
+        let Context { logs, served, .. } = self.context;
+        if served.removals.count(logs.backend.cached_catalog()) != self.n_removals {
             return true;
         }
-        let was_truncated = self.served.n_truncations() != self.n_truncations;
+        let was_truncated = served.n_truncations() != self.n_truncations;
         base.logs.iter().any(|(id, old)| match next.logs.get(id) {
             Some(new) => was_truncated && new.copy.start > old.copy.start,
             None => true,

@@ -126,9 +126,8 @@ pub(super) fn outcomes(pacer: &Pacer<'_>, log: &LogEntry) -> Result<(), Halt> {
             return Ok(());
         }
     }
-    pacer
-        .state
-        .replace(&known, damage.map(|damage| Finding::new(log.id, log.name.to_string(), damage)));
+    let found = damage.map(|damage| Finding::new(log.id, log.name.to_string(), damage));
+    pacer.state.replace(&known, found);
     Ok(())
 }
 

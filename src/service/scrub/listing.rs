@@ -84,9 +84,6 @@ pub(super) fn logs_of(
     }
     let ids = BTreeSet::from_iter(findings.iter().map(|finding| finding.log_id));
     let catalog = table.catalog()?;
-    Ok(catalog
-        .logs()
-        .filter(|log| ids.contains(&log.id.0))
-        .map(|log| (log.id.0, log.clone()))
-        .collect())
+    let damaged = catalog.logs().filter(|log| ids.contains(&log.id.0));
+    Ok(damaged.map(|log| (log.id.0, log.clone())).collect())
 }

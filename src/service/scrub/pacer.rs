@@ -76,16 +76,14 @@ impl<'a> Pacer<'a> {
 
     /// Saves the state, if it has changed.
     pub(super) fn save(&mut self) {
-        if let Err(error) = self.state.save() {
-            if !self.has_save_failed {
-                tracing::warn!(%error, "the scrub can't save its state, so a restart would forget what is new in it");
-            }
-            self.has_save_failed = true;
-            self.save_at = Instant::now() + SAVE_RETRY;
-            return;
+        let saved = self.state.save();
+        if let Err(error) = &saved
+            && !self.has_save_failed
+        {
+            tracing::warn!(%error, "the scrub can't save its state, so a restart would forget what is new in it");
         }
-        self.has_save_failed = false;
-        self.save_at = Instant::now() + SAVE_INTERVAL;
+        self.has_save_failed = saved.is_err();
+        self.save_at = Instant::now() + if saved.is_ok() { SAVE_INTERVAL } else { SAVE_RETRY };
     }
 
     /// An error proves nothing, so the findings stay then.

@@ -158,12 +158,9 @@ impl Scrub<'_> {
     fn check_log(&mut self, log: &LogEntry, mut offset: Offset) -> Result<(), Halt> {
         let listed = SegmentListing::of(self.pacer.table, log);
         if let Err(missing @ LogError::Catalog(CatalogError::LogMissing { .. })) = &listed {
-            let damage = FileDamage {
-                segment: Some(Offset(0)),
-                offsets: None,
-                reason: missing.to_string(),
-                foreign: None,
-            };
+            let reason = missing.to_string();
+            let damage =
+                FileDamage { segment: Some(Offset(0)), offsets: None, reason, foreign: None };
             self.pacer.state.replace(&[], Some(Finding::new(log.id, log.name.to_string(), damage)));
         }
         let Some(last) = listed?.segments.pop() else { return Ok(()) };

@@ -42,10 +42,7 @@ impl LogDetails {
         LogDetails {
             ends,
             n_segments: segments.len() as u64,
-            size_bytes: segments
-                .iter()
-                .map(|segment| segment.store_bytes + segment.index_bytes)
-                .sum(),
+            size_bytes: segments.iter().map(|it| it.store_bytes + it.index_bytes).sum(),
             n_damaged: recovery.damage.len() as u64 + recovery.damage_untold,
         }
     }

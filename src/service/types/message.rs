@@ -168,13 +168,9 @@ impl From<ClusterInfo> for v1::GetClusterResponse {
             disk_percent: server.disk_percent.map(u32::from),
             clock_ms: server.clock_ms,
         };
-        let servers = cluster.servers.into_iter().map(server).collect();
-        v1::GetClusterResponse {
-            cluster_id: cluster.id,
-            servers,
-            problems: cluster.problems,
-            seen_by: cluster.seen_by,
-        }
+        let ClusterInfo { id, seen_by, servers, problems } = cluster;
+        let servers = servers.into_iter().map(server).collect();
+        v1::GetClusterResponse { cluster_id: id, servers, problems, seen_by }
     }
 }
 
@@ -198,13 +194,9 @@ impl From<v1::GetClusterResponse> for ClusterInfo {
             disk_percent: server.disk_percent.and_then(|percent| u8::try_from(percent).ok()),
             clock_ms: server.clock_ms,
         };
-        let servers = cluster.servers.into_iter().map(server).collect();
-        ClusterInfo {
-            id: cluster.cluster_id,
-            seen_by: cluster.seen_by,
-            servers,
-            problems: cluster.problems,
-        }
+        let v1::GetClusterResponse { cluster_id, servers, problems, seen_by } = cluster;
+        let servers = servers.into_iter().map(server).collect();
+        ClusterInfo { id: cluster_id, seen_by, servers, problems }
     }
 }
 

@@ -52,10 +52,8 @@ impl v1::LogSettings {
 
 impl From<GapList> for Vec<v1::Gap> {
     fn from(gaps: GapList) -> Vec<v1::Gap> {
-        gaps.ranges()
-            .iter()
-            .map(|gap| v1::Gap { offset: gap.start.0, end_offset: gap.end.0 })
-            .collect()
+        let ranges = gaps.ranges().iter();
+        ranges.map(|gap| v1::Gap { offset: gap.start.0, end_offset: gap.end.0 }).collect()
     }
 }
 
@@ -69,6 +67,7 @@ impl From<LogSummary> for v1::LogSummary {
     fn from(log: LogSummary) -> v1::LogSummary {
         let is_first = log.name.partition_number() == 0;
         let compression_type = log.compression().kafka_type().filter(|_| is_first);
+        let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
         v1::LogSummary {
             compression_type: compression_type.map(str::to_owned),
             producer_codec: log.definition.producer_codec.map(|codec| codec.name().to_owned()),
@@ -94,11 +93,7 @@ impl From<LogSummary> for v1::LogSummary {
             waiting_bytes: log.size_limit.map_or(0, |limit| limit.waiting_bytes),
             is_size_limit_old: log.size_limit.is_some_and(|limit| limit.is_old),
             replication_factor: log.definition.n_replicas.map(u32::from),
-            kafka_settings: log
-                .definition
-                .texts()
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .collect(),
+            kafka_settings: log.definition.texts().map(owned).collect(),
             problem: log.problem.unwrap_or_default(),
         }
     }

@@ -138,11 +138,8 @@ impl v1::RestoreChunk {
             count: self.counted_bytes,
             is_compressed: self.compressed,
         };
-        Ok(RestoreStep::Append(
-            LogName::new(&self.log)?,
-            id,
-            VerifiedChunk::new(head, self.frames.into())?,
-        ))
+        let name = LogName::new(&self.log)?;
+        Ok(RestoreStep::Append(name, id, VerifiedChunk::new(head, self.frames.into())?))
     }
 }
 
