@@ -74,26 +74,19 @@ impl LocalLogSet {
         let log_table =
             Arc::new(OpenLogTable::new(directory, Arc::new(default), storage.disk.subscribe()));
 
-        start_retention(Arc::clone(&log_table) as _, retention, &storage.background)?;
+        let background = &storage.background;
+        start_retention(Arc::clone(&log_table) as _, retention, background)?;
         let temporary = storage.temporary.clone();
-        start_packer(
-            Arc::clone(&log_table) as _,
-            packing,
-            hold_bytes,
-            temporary,
-            &storage.background,
-        )?;
+        start_packer(Arc::clone(&log_table) as _, packing, hold_bytes, temporary, background)?;
         if let SyncPolicy::Interval(pause) = sync {
             let log_table = Arc::clone(&log_table);
-            storage.background.start("proglog-sync", pause, move || log_table.sync_all())?;
+            background.start("proglog-sync", pause, move || log_table.sync_all())?;
         }
         let checked = Arc::clone(&log_table);
-        storage
-            .background
-            .start("proglog-stores", STORE_INTERVAL, move || checked.check_stores())?;
+        background.start("proglog-stores", STORE_INTERVAL, move || checked.check_stores())?;
         let unloaded = Arc::clone(&log_table);
         let unload = move || unloaded.unload_idle_producers();
-        storage.background.start("proglog-tables", UNLOAD_INTERVAL, unload)?;
+        background.start("proglog-tables", UNLOAD_INTERVAL, unload)?;
 
         let backend = Arc::new(StandaloneBackend::new(log_table, storage));
         if let Some(metrics) = metrics {

@@ -209,13 +209,9 @@ impl OpenLog {
     /// Publishes a log that has just been opened.
     fn install(&self, log: Arc<Log>) -> Arc<Log> {
         let refusal = log.refusal().map(ServiceError::from);
-        if let (Some(name), Some(refusal)) = (self.label(), &refusal) {
-            tracing::error!(
-                log = name,
-                code = refusal.code.name(),
-                "READ-ONLY: {refusal}; {}",
-                refusal.hint()
-            );
+        if let (Some(log), Some(refusal)) = (self.label(), &refusal) {
+            let code = refusal.code.name();
+            tracing::error!(log, code, "READ-ONLY: {refusal}; {}", refusal.hint());
         }
         self.state.send_modify(|now| {
             now.append_offset = log.append_offset();

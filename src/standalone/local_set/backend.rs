@@ -153,9 +153,8 @@ impl Backend for StandaloneBackend {
 
     fn limits(&self) -> Limits {
         let directory = &self.log_table.directory;
-        let max_record_bytes = directory.log_config.max_record_bytes;
         Limits {
-            max_record_bytes,
+            max_record_bytes: directory.log_config.max_record_bytes,
             max_logs: directory.config.max_logs,
             hold_bytes: directory.config.hold_bytes,
         }
@@ -330,17 +329,16 @@ impl StandaloneBackend {
             _ => (logs_of(&*self.catalog().await?, &id), Vec::new()),
         };
         let written = self.write(Change::Transaction(id.clone(), change)).await;
-        let log_table = self.log_table.follow_transactions(&affected);
+        let open_logs = self.log_table.follow_transactions(&affected);
         let is_join = !joinings.is_empty();
         drop(joinings);
         written?;
         if is_join {
-            self.create_outcomes(&log_table).await;
+            self.create_outcomes(&open_logs).await;
         }
-        log_table
-            .into_iter()
-            .filter(|open_log| open_log.is_save_due())
-            .for_each(|open_log| self.save_later(open_log));
+        for open_log in open_logs.into_iter().filter(|open_log| open_log.is_save_due()) {
+            self.save_later(open_log);
+        }
         Ok(self.catalog().await?.transaction(&id).map(|state| state.producer))
     }
 
@@ -372,8 +370,8 @@ impl StandaloneBackend {
 
     /// Saves the file `outcomes` of logs that have joined for the first time. With that file, a log can detect a
     /// catalog that was replaced by an older one.
-    async fn create_outcomes(&self, log_table: &[Arc<OpenLog>]) {
-        let new = log_table.iter().filter(|open_log| !open_log.has_saved_outcomes()).cloned();
+    async fn create_outcomes(&self, open_logs: &[Arc<OpenLog>]) {
+        let new = open_logs.iter().filter(|open_log| !open_log.has_saved_outcomes()).cloned();
         let saves =
             new.map(|open_log| self.run_blocking(Box::new(move || open_log.create_outcomes())));
         // A save is rejected only if the server stops, and closing a log saves the file, too.
@@ -436,9 +434,8 @@ fn disk(log_table: &OpenLogTable, level: &DiskLevel) -> Option<RestoreDisk> {
 
 fn begin(log_table: &OpenLogTable, logs: &[RestoredLog]) -> Result<(), LogError> {
     let catalog = log_table.directory.catalog()?;
-    log_table.execute(
-        &catalog.plan_staging(&RestoredLog::entries(logs), log_table.directory.config.max_logs)?,
-    )
+    let max_logs = log_table.directory.config.max_logs;
+    log_table.execute(&catalog.plan_staging(&RestoredLog::entries(logs), max_logs)?)
 }
 
 fn append(
@@ -450,9 +447,8 @@ fn append(
     let catalog = log_table.directory.catalog()?;
     let entry = catalog.find_staged(name, id)?;
     let max_record_bytes = log_table.directory.log_config.max_record_bytes;
-    log_table
-        .get(entry)?
-        .changing(|log| chunk.append_to(log, catalog.pack_layout(entry), max_record_bytes))
+    let open_log = log_table.get(entry)?;
+    open_log.changing(|log| chunk.append_to(log, catalog.pack_layout(entry), max_record_bytes))
 }
 
 fn publish(log_table: &OpenLogTable, logs: &[RestoredLog]) -> Result<(), LogError> {
@@ -510,9 +506,8 @@ fn swap(log_table: &OpenLogTable, request: &Swap) -> Result<(), LogError> {
     let staged = entries.iter().copied().map(open_log_of).collect::<Result<Vec<_>, _>>()?;
 
     for open_log in live.iter().chain(&staged) {
-        open_log
-            .gate
-            .close(CatalogError::TopicPaused { name: open_log.name.topic().to_owned() }.into());
+        let name = open_log.name.topic().to_owned();
+        open_log.gate.close(CatalogError::TopicPaused { name }.into());
     }
     let compared =
         live.iter().zip(&request.live).try_for_each(|(open_log, log)| compare(open_log, log));

@@ -132,13 +132,13 @@ impl OpenLogTable {
     /// Lets logs follow the catalog after a change of their transaction, and returns those that have an `OpenLog`. The
     /// others follow when they get one. Never waits for the disk.
     pub(super) fn follow_transactions(&self, ids: &[LogId]) -> Vec<Arc<OpenLog>> {
-        let log_table = Vec::from_iter(ids.iter().filter_map(|id| self.existing(*id)));
-        for open_log in &log_table {
+        let open_logs = Vec::from_iter(ids.iter().filter_map(|id| self.existing(*id)));
+        for open_log in &open_logs {
             if !open_log.follow_catalog() {
                 self.may_lag.store(true, Ordering::Release);
             }
         }
-        log_table
+        open_logs
     }
 
     /// Configures or deletes one log durably.
@@ -280,8 +280,8 @@ impl OpenLogTable {
     pub(super) fn close(&self) -> Result<(), LogError> {
         self.save_missing_bounds();
         let named = self.named.lock().take().unwrap_or_default();
-        let log_table = Vec::from_iter([&self.default].into_iter().chain(named.values()));
-        let closed = overlap_syncs(&log_table, |open_log| {
+        let open_logs = Vec::from_iter([&self.default].into_iter().chain(named.values()));
+        let closed = overlap_syncs(&open_logs, |open_log| {
             open_log.end(LogError::Closed);
             open_log.close()
         });
