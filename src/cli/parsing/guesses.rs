@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Command;
 
-use self::line::{next_is_value, separated};
+use self::line::{is_number, next_is_value, separated, value_of};
 use self::subject::{as_log_name, needs_partition};
 use self::table::{
     DefaultFlag, FILTERS, FLAGS, Flag, RANGE_FLAGS, READERS, RECORD_FLAGS, SUBCOMMANDS, Value,
@@ -25,7 +25,6 @@ use crate::cli::reporting::output::quoted;
 use crate::cli::system::log_dir::is_log;
 use crate::log::LogChoice;
 use crate::text::offset_spec::OffsetSpec;
-use line::{is_number, value_of};
 
 pub(crate) use self::subject::IsTopic;
 
@@ -88,13 +87,14 @@ impl Guess {
 
     /// The guess for the words of Unix tools and of everyday language.
     fn of_plain_words(root: &Command, words: &[OsString], is_topic: IsTopic<'_>) -> Option<Guess> {
-        let names_log = words.iter().map(|word| word.to_string_lossy()).any(|word| {
-            word.starts_with("-t") || line::value_of(&["--log", "--topic"], &word).is_some()
-        });
+        let names_log = words
+            .iter()
+            .map(|word| word.to_string_lossy())
+            .any(|word| word.starts_with("-t") || value_of(&["--log", "--topic"], &word).is_some());
         let mut guess = Guess::default();
         let mut words: Vec<OsString> =
             words.iter().skip(1).flat_map(|word| separated(word)).collect();
-        if words.first().and_then(|word| line::value_of(&["-N"], word.to_str()?)).is_some() {
+        if words.first().and_then(|word| value_of(&["-N"], word.to_str()?)).is_some() {
             words.insert(0, "read".into());
         }
 
@@ -219,8 +219,7 @@ impl Guess {
         let text = word.to_str()?;
         let fits = |flag: &&Flag| flag.0.is_empty() || flag.0 == typed || flag.0 == real;
         let mut flags = FLAGS.iter().filter(fits);
-        if let Some((flag, attached)) =
-            flags.find_map(|flag| Some((flag, line::value_of(flag.1, text)?)))
+        if let Some((flag, attached)) = flags.find_map(|flag| Some((flag, value_of(flag.1, text)?)))
         {
             let value = match (attached, flag.2) {
                 (Some(value), _) => value.to_owned(),
@@ -230,7 +229,7 @@ impl Guess {
                     let next = rest.clone().next().and_then(OsStr::to_str);
                     let forms: &[&str] =
                         if RANGE_FLAGS.contains(&flag.3) { &["N", "-N"] } else { &["N"] };
-                    match next.filter(|word| line::value_of(forms, word).is_some()) {
+                    match next.filter(|word| value_of(forms, word).is_some()) {
                         Some(number) => {
                             rest.next();
                             number.to_owned()
@@ -244,7 +243,7 @@ impl Guess {
         }
 
         if real == "append"
-            && let Some(attached) = line::value_of(&RECORD_FLAGS, text)
+            && let Some(attached) = value_of(&RECORD_FLAGS, text)
         {
             self.records
                 .push(attached.map_or_else(|| rest.next(), |value| Some(value.as_ref()))?.into());
@@ -255,7 +254,7 @@ impl Guess {
         let next = rest.clone().next().and_then(OsStr::to_str).filter(|_| has_value);
         if typed == "read"
             && ["-n", "--count"].contains(&text)
-            && let Some(newest) = next.filter(|next| line::value_of(&["-N"], next).is_some())
+            && let Some(newest) = next.filter(|next| value_of(&["-N"], next).is_some())
         {
             rest.next();
             self.set("--offset", newest.as_ref());
@@ -299,7 +298,7 @@ impl Guess {
             _ if text == "help" => self.words.push("--help".into()),
             "read" if !is_log(word) && OffsetSpec::parse(text).is_ok() => {
                 // `read 5` may mean one record, or all from offset 5 on.
-                self.is_safe &= !line::is_number(text);
+                self.is_safe &= !is_number(text);
                 self.set("--offset", word);
             }
             "serve" | "repair" | "truncate" => self.set("--dir", word),
