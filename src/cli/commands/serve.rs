@@ -79,7 +79,7 @@ pub(crate) fn run(
     config.grace = args.grace;
     config.protection = args.security.load(args.kafka.has_listener_without_sasl())?;
     config.http_names = [&args.security.http_name[..], &args.security.http_origin].concat();
-    config.http_host = args.listen.http_host();
+    config.http_host = args.listen.http_addr.host().to_owned();
 
     let watermarks = args.disk.to_watermarks()?;
     let bucket = args.bucket.open(args.disk.disk_low)?;

@@ -135,10 +135,15 @@ impl ServeArgs {
     }
 
     pub(in crate::cli::commands) fn topic_defaults(&self) -> TopicDefaults {
-        let syncs_appends = self.log.fsync == SyncPolicy::Always;
-        let max_ahead = self.limits.max_timestamp_ahead;
-        let defaults = self.kafka.topic_defaults(default_settings(self), syncs_appends, max_ahead);
-        TopicDefaults { ignores_durability: self.dev.is_some(), ..defaults }
+        TopicDefaults {
+            n_partitions: self.kafka.kafka_partitions,
+            auto_create: !self.kafka.no_kafka_auto_create,
+            compresses_fetches: !self.kafka.no_kafka_fetch_compression,
+            settings: default_settings(self),
+            syncs_appends: self.log.fsync == SyncPolicy::Always,
+            ignores_durability: self.dev.is_some(),
+            max_timestamp_ahead: self.limits.max_timestamp_ahead,
+        }
     }
 
     /// The rules for the settings of topics, if the server has neither a cluster nor a bucket.

@@ -11,7 +11,7 @@ use super::interface::Interface;
 use super::security_args::SecurityArgs;
 use crate::cli::parsing::typed_flags;
 use crate::cli::reporting::failure::Failure;
-use crate::log::{LogSettings, MAX_PARTITIONS};
+use crate::log::MAX_PARTITIONS;
 use crate::server::kafka::{Endpoint, GroupSettings, KafkaConfig, SecurityProtocol, TopicDefaults};
 use crate::service::KafkaAddresses;
 use crate::text::settings::parse_retain_age;
@@ -61,15 +61,15 @@ pub(super) struct KafkaArgs {
     /// The partitions of a new topic, unless its creator names a number
     #[arg(long, env = "PROGLOG_KAFKA_PARTITIONS", value_name = "N", default_value = "1")]
     #[arg(value_parser = value_parser!(i32).range(1..=i64::from(MAX_PARTITIONS)))]
-    kafka_partitions: i32,
+    pub(super) kafka_partitions: i32,
 
     /// Don't create a topic when a client that may produce asks for it
     #[arg(long)]
-    no_kafka_auto_create: bool,
+    pub(super) no_kafka_auto_create: bool,
 
     /// Send all consumers uncompressed records, even those of a compressed topic
     #[arg(long, env = "PROGLOG_NO_KAFKA_FETCH_COMPRESSION")]
-    no_kafka_fetch_compression: bool,
+    pub(super) no_kafka_fetch_compression: bool,
 
     /// Delete the offsets of a group that has had no members and no commits for this long
     ///
@@ -229,24 +229,6 @@ impl KafkaArgs {
             interfaces.push((interface, args));
         }
         Ok(KafkaInterfaces(interfaces))
-    }
-
-    /// What the flags say about topics. The parameters come from the server's other flags.
-    pub(super) const fn topic_defaults(
-        &self,
-        settings: LogSettings,
-        syncs_appends: bool,
-        max_timestamp_ahead: Option<Duration>,
-    ) -> TopicDefaults {
-        TopicDefaults {
-            n_partitions: self.kafka_partitions,
-            auto_create: !self.no_kafka_auto_create,
-            compresses_fetches: !self.no_kafka_fetch_compression,
-            settings,
-            syncs_appends,
-            ignores_durability: false,
-            max_timestamp_ahead,
-        }
     }
 
     /// The Kafka configuration; `None` without a listener.

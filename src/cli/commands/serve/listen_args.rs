@@ -16,7 +16,7 @@ pub(super) struct ListenArgs {
     /// Where HTTP listens; port 0 takes any free one
     #[arg(long, env = "PROGLOG_HTTP_ADDR", value_name = "HOST:PORT")]
     #[arg(default_value = "127.0.0.1:8080", value_parser = ListenAddress::parse)]
-    http_addr: ListenAddress,
+    pub(super) http_addr: ListenAddress,
 
     /// Where gRPC listens; port 0 takes any free one
     #[arg(long, env = "PROGLOG_GRPC_ADDR", value_name = "HOST:PORT")]
@@ -97,10 +97,6 @@ impl ListenArgs {
             external_grpc: self.external_grpc_addr.as_ref().map(external).transpose()?,
             health: self.health_addr.as_ref().map(health).transpose()?,
         })
-    }
-
-    pub(super) fn http_host(&self) -> String {
-        self.http_addr.host().to_owned()
     }
 
     /// The addresses in the flags `--advertise-…`.

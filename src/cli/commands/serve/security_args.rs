@@ -170,6 +170,8 @@ impl SecurityArgs {
         let model = self.acl_model_file.is_some();
         let takes_tokens = !self.token_key.is_empty();
         let has_url = self.has_key_url();
+        let has_claim = self.token_subject_claim.is_some();
+        let logins = "--users-file, --token-key or --tls-client-ca";
         typed_flags::check(&[
             ("--tls-cert", cert, "--tls-key", key),
             ("--tls-key", key, "--tls-cert", cert),
@@ -177,21 +179,11 @@ impl SecurityArgs {
             ("--token-audience", self.token_audience.is_some(), "--token-key", takes_tokens),
             ("--token-issuer", self.token_issuer.is_some(), "--token-key", takes_tokens),
             ("--token-key-ca", self.token_key_ca.is_some(), "a URL in --token-key", has_url),
-            (
-                "--token-subject-claim",
-                self.token_subject_claim.is_some(),
-                "a URL in --token-key",
-                has_url,
-            ),
+            ("--token-subject-claim", has_claim, "a URL in --token-key", has_url),
             ("--acl-model-file", model, "--acl-policy-file", policy),
             // So the server stays closed, and open to its administrator, if what it has stored is lost or ignored.
             ("--stored-access", self.stored_access, "--acl-policy-file", policy),
-            (
-                "--stored-access",
-                self.stored_access,
-                "--users-file, --token-key or --tls-client-ca",
-                self.knows_callers(),
-            ),
+            ("--stored-access", self.stored_access, logins, self.knows_callers()),
         ])
     }
 
@@ -216,9 +208,8 @@ impl SecurityArgs {
             guard = guard.with_stored_access(Arc::default());
         }
         if let Some(path) = &self.users_file {
-            guard = guard.with_users(
-                Users::open(path).map_err(|error| unusable(StableCode::Users, &error))?,
-            );
+            let users = Users::open(path).map_err(|error| unusable(StableCode::Users, &error))?;
+            guard = guard.with_users(users);
         }
         Ok(Protection { tls: self.tls()?.map(Arc::new), guard: Some(Arc::new(guard)) })
     }
