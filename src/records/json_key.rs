@@ -18,10 +18,8 @@ impl JsonKey {
     pub(crate) fn new(typed: &[u8]) -> Option<JsonKey> {
         let text = str::from_utf8(typed).ok().filter(|text| text.len() <= MAX_KEY_BYTES)?;
         let members = || serde_json::from_str(&format!("{{{}}}", text.trim_end_matches(','))).ok();
-        Some(JsonKey {
-            text: text.to_owned(),
-            json: serde_json::from_str(text).ok().or_else(members),
-        })
+        let json = serde_json::from_str(text).ok().or_else(members);
+        Some(JsonKey { text: text.to_owned(), json })
     }
 
     /// Whether a key is an object or a list that equals the typed text, has its members, or has it as the value of a

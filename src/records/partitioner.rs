@@ -123,12 +123,8 @@ impl Router {
             return Err(CatalogError::TopicHasHole { name: topic.to_string(), partition: 0 });
         }
         let n_partitions = n_partitions as u32;
-        Ok(Router {
-            topic: topic.clone(),
-            n_partitions,
-            partitioner,
-            batch_number: fastrand::u32(..),
-        })
+        let batch_number = fastrand::u32(..);
+        Ok(Router { topic: topic.clone(), n_partitions, partitioner, batch_number })
     }
 
     /// The partition that the record names; or else that of its key; or else that of the current batch.

@@ -55,10 +55,7 @@ impl Template {
             TemplatePart::LogName => TemplatePart::Text(name.into()),
             other => other.clone(),
         };
-        Template {
-            parts: self.parts.iter().map(named).collect(),
-            adds_delimiter: self.adds_delimiter,
-        }
+        Template { parts: self.parts.iter().map(named).collect(), ..*self }
     }
 
     /// The byte that ends each record, if there is one.

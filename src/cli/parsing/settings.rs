@@ -200,10 +200,8 @@ impl ConfigReader<'_> {
     }
 
     fn bad(&self, span: Range<usize>, name: &str, reason: &str) -> Failure {
-        self.failure(
-            span,
-            &format!("bad value for `{}`: {reason}", dotted(&self.subcommands, name)),
-        )
+        let key = dotted(&self.subcommands, name);
+        self.failure(span, &format!("bad value for `{key}`: {reason}"))
     }
 
     fn failure(&self, span: Range<usize>, message: &str) -> Failure {

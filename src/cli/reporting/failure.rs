@@ -84,14 +84,8 @@ impl Failure {
 
     /// Puts a warning before the hint, if a server may have made a change although its call has failed.
     pub(crate) fn warn_if_unknown(self, warning: &str) -> Failure {
-        if ![
-            StableCode::Unavailable,
-            StableCode::Deadline,
-            StableCode::Protocol,
-            StableCode::AnswerLost,
-        ]
-        .contains(&self.code)
-        {
+        use StableCode::{AnswerLost, Deadline, Protocol, Unavailable};
+        if ![Unavailable, Deadline, Protocol, AnswerLost].contains(&self.code) {
             return self;
         }
         let hint =

@@ -39,12 +39,8 @@ impl Place {
         sentence: &str,
         document: &impl Serialize,
     ) -> io::Result<()> {
-        print_result(
-            out,
-            format,
-            &format!("{sentence} ({self})"),
-            &Placed { document, place: self },
-        )
+        let sentence = format!("{sentence} ({self})");
+        print_result(out, format, &sentence, &Placed { document, place: self })
     }
 }
 

@@ -159,31 +159,31 @@ pub(crate) fn print_of_clap(error: &clap::Error) -> io::Result<()> {
 
 impl<S: Read + AsFd> Read for BlockingStream<S> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        loop {
-            match self.0.read(buffer) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    wait(&self.0, PollFlags::IN)?
-                }
-                result => return result,
-            }
-        }
+        when_ready(&mut self.0, PollFlags::IN, |stream| stream.read(buffer))
     }
 }
 
 impl<S: Write + AsFd> Write for BlockingStream<S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        loop {
-            match self.0.write(bytes) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock => {
-                    wait(&self.0, PollFlags::OUT)?
-                }
-                result => return result,
-            }
-        }
+        when_ready(&mut self.0, PollFlags::OUT, |stream| stream.write(bytes))
     }
 
     fn flush(&mut self) -> io::Result<()> {
         self.0.flush()
+    }
+}
+
+/// Repeats a read or a write for as long as it would block.
+fn when_ready<S: AsFd>(
+    stream: &mut S,
+    until: PollFlags,
+    mut call: impl FnMut(&mut S) -> io::Result<usize>,
+) -> io::Result<usize> {
+    loop {
+        match call(stream) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => wait(&*stream, until)?,
+            result => return result,
+        }
     }
 }
 

@@ -32,12 +32,8 @@ impl TopicRestore {
         let alterations = Alterations { gaps, ..Alterations::default() };
         let mut sources = Vec::new();
         for entry in dir.load()?.topic(topic).map_err(LogError::from)? {
-            sources.push(SourceLog::new(
-                &dir,
-                entry,
-                dir.read(entry)?.first_readable(),
-                &alterations,
-            )?);
+            let start = dir.read(entry)?.first_readable();
+            sources.push(SourceLog::new(&dir, entry, start, &alterations)?);
         }
         let mut restore = TopicRestore { dir, sources };
         let ids = node.logs().begin_restore(restore.logs(), false).await?;

@@ -166,10 +166,8 @@ impl Target {
         match self {
             Target::Directory(dir) => {
                 let logs = dir.standalone_catalog()?.logs_of_group(name).map_err(LogError::from)?;
-                dir.catalog()?.change_cursors(&Change::Group(
-                    name.into(),
-                    GroupChange::Delete { logs, force },
-                ))?;
+                let change = Change::Group(name.into(), GroupChange::Delete { logs, force });
+                dir.catalog()?.change_cursors(&change)?;
                 Ok(())
             }
             #[cfg(feature = "program")]

@@ -504,18 +504,12 @@ pub(super) fn note(args: &ReadArgs, context: &Context) {
         Some(RecordFormat::Raw | RecordFormat::Hex | RecordFormat::Base64)
             if args.filter.decoded().is_none() =>
         {
-            typed.note_no_effect(
-                &DECODING_FLAGS,
-                "with this --format, which prints the stored bytes",
-                context,
-            );
+            let when = "with this --format, which prints the stored bytes";
+            typed.note_no_effect(&DECODING_FLAGS, when, context);
         }
         Some(RecordFormat::Template(template)) if !template.adds_delimiter() && !args.chomp => {
-            typed.note_no_effect(
-                &["--delimiter"],
-                r"with a template that ends in \n, \0 or \c",
-                context,
-            );
+            let when = r"with a template that ends in \n, \0 or \c";
+            typed.note_no_effect(&["--delimiter"], when, context);
         }
         _ => {}
     }

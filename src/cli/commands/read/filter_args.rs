@@ -119,10 +119,10 @@ impl FilterArgs {
             if self.invert_match {
                 return Err(Failure::usage("--invert-match needs --grep").hint("add --grep TEXT"));
             }
-            return match self.ignore_case || self.fixed_strings {
-                true => Err(Failure::usage("-i and -F need --grep").hint("add --grep TEXT")),
-                false => Ok(RecordFilter::default()),
-            };
+            if self.ignore_case || self.fixed_strings {
+                return Err(Failure::usage("-i and -F need --grep").hint("add --grep TEXT"));
+            }
+            return Ok(RecordFilter::default());
         };
         let pattern = if self.fixed_strings { regex::escape(text) } else { text.clone() };
         let flags = if self.ignore_case { "(?i)" } else { "" };

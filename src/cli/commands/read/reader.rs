@@ -126,12 +126,9 @@ impl<'a> RecordReader<'a> {
         check_lost_starts(source, &partitions, first_wanted)?;
 
         // A list has only the logs that the caller may see. Reading reports whatever is wrong with the target.
-        let encoded = args.decoding.encoded_records(
-            &args.filter,
-            &args.server,
-            source.context,
-            &partitions[0].log.name,
-        )?;
+        let first_log = &partitions[0].log.name;
+        let encoded =
+            args.decoding.encoded_records(&args.filter, &args.server, source.context, first_log)?;
         let needs_list = source.target.root().is_some() || encoded.is_some();
         let listed =
             if needs_list { source.target.logs(None).unwrap_or_default() } else { Vec::new() };

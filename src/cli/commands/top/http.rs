@@ -98,12 +98,8 @@ impl HttpSource {
             ClientError::BadAddress { .. } => Failure::from(&error).hint("such as localhost:8080"),
             _ => Failure::from(&error),
         })?;
-        Ok(HttpSource {
-            runtime: runtime()?,
-            servers,
-            is_watching: false,
-            denied: Denied::default(),
-        })
+        let runtime = runtime()?;
+        Ok(HttpSource { runtime, servers, is_watching: false, denied: Denied::default() })
     }
 
     /// Takes a sample of the server that was watched before, or else of the first one that responds.
