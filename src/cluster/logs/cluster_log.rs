@@ -202,7 +202,7 @@ impl LogCopy for ClusterLog {
 
     fn wait_for(&self, offset: Offset) -> Reply<'_, ()> {
         Box::pin(async move {
-            let mut changes = self.backend.member.consensus.watch_log(self.log.id);
+            let mut changes = self.backend.member.consensus.log.watch(self.log.id);
             let reached = async {
                 loop {
                     self.log.check_exists()?;

@@ -15,7 +15,8 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ReadPolicy;
-use openraft::{Instant as _, Raft, ServerState};
+use openraft::type_config::alias::WatchReceiverOf;
+use openraft::{Instant as _, Raft, RaftMetrics, ServerState};
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
@@ -33,9 +34,9 @@ use crate::cluster::peers::peer::Peer;
 use crate::cluster::peers::peer_table::PeerTable;
 use crate::cluster::runtime::machine::spawn_blocking;
 use crate::cluster::runtime::thread::TaskThread;
+use crate::log::LogError;
 use crate::log::node::replica::{Checkpoint, EntryKind, Replica};
 use crate::log::node::wal::MemberLog;
-use crate::log::{LogError, LogId};
 use crate::wire::peers;
 
 /// How long to wait for the commit of a membership change, or of a request that is never forwarded. There may never be
@@ -55,6 +56,7 @@ pub(crate) enum ProposeError {
 #[derive(Clone)]
 pub(crate) struct Consensus {
     pub(crate) raft: Raft<Types, StateMachine>,
+    pub(super) metrics: WatchReceiverOf<Types, RaftMetrics<Types>>,
     pub(crate) log: SharedLog,
     pub(crate) peer_table: Arc<PeerTable>,
     /// How long a leader may go without a response from a quorum, and a follower without a message from its leader.
@@ -91,6 +93,7 @@ impl Consensus {
         log.watch_metrics(raft.server_metrics());
         quorum.watch(raft.metrics(), leader_timeout);
         let consensus = Consensus {
+            metrics: raft.metrics(),
             raft,
             log,
             peer_table,
@@ -133,11 +136,6 @@ impl Consensus {
 
     pub(crate) fn replica(&self) -> &Arc<Replica> {
         &self.log.replica
-    }
-
-    /// Notifies when a log grows or is deleted.
-    pub(crate) fn watch_log(&self, id: LogId) -> watch::Receiver<()> {
-        self.log.watch(id)
     }
 
     /// Watches how far the log is visible to clients.
@@ -207,7 +205,7 @@ impl Consensus {
     /// still replicating.
     pub(crate) async fn compact(&self, is_due: bool, last_purged: Option<u64>) {
         // openraft purges only up to its own snapshot, and hasn't seen the checkpoints of the packer.
-        let known = self.raft.metrics().borrow_watched().snapshot.as_ref().map(|last| last.index);
+        let known = self.metrics.borrow_watched().snapshot.as_ref().map(|last| last.index);
         let is_unknown = known < self.replica().durable().last.map(|last| last.index);
         // These triggers fail only if Raft has stopped, which the status reports.
         if is_due || is_unknown && known < last_purged {
@@ -253,28 +251,26 @@ pub(crate) struct Leadership {
 impl Consensus {
     /// The last leader that this node followed, or was. It may be gone by now.
     pub(crate) fn leadership(&self) -> Option<Leadership> {
-        let vote = self.raft.metrics().borrow_watched().vote;
+        let vote = self.metrics.borrow_watched().vote;
         let leadership = Leadership { leader: vote.leader_id.voted_for, term: vote.leader_id.term };
         vote.committed.then_some(leadership)
     }
 
     /// One past the commit index, as the leader last announced it. This node may not have that entry yet.
     pub(crate) fn committed_end(&self) -> u64 {
-        let committed = self.raft.metrics().borrow_watched().cluster_committed;
+        let committed = self.metrics.borrow_watched().cluster_committed;
         committed.map_or(0, |committed| committed.index + 1)
     }
 
     /// Whether this node has entries that aren't known to be committed.
     pub(crate) fn has_uncommitted(&self) -> bool {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         metrics.last_log_index > metrics.cluster_committed.map(|id| id.index)
     }
 
     /// One past each peer's match index; `None` if it has acknowledged nothing. Empty unless this node is the leader.
     pub(crate) fn matched_ends(&self) -> BTreeMap<u64, Option<u64>> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let others = metrics.replication.iter().flatten();
         let others = others.filter(|(id, _)| **id != metrics.id);
         let ends = others.map(|(id, matched)| (*id, matched.map(|last| last.index + 1)));
@@ -293,16 +289,17 @@ impl Consensus {
     /// This leader, and the peers that have responded since `begun` and have all entries before `end`.
     pub(crate) fn ready_members(&self, begun: Instant, end: u64) -> BTreeSet<u64> {
         let matched = self.matched_ends().into_iter().filter(|(_, has)| *has >= Some(end));
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
-        let responses = |id: &u64| {
-            let responded =
-                metrics.heartbeat.as_ref().and_then(|responses| responses.get(id)?.as_ref());
-            responded.is_some_and(|responded| responded.elapsed() < begun.elapsed())
-        };
-        let others = matched.map(|(id, _)| id).filter(responses);
+        let metrics = self.metrics.borrow_watched();
+        let has_responded =
+            |id: &u64| silence(*id, &metrics).is_some_and(|it| it < begun.elapsed());
+        let others = matched.map(|(id, _)| id).filter(has_responded);
         others.chain([metrics.id]).collect()
     }
+}
+
+/// The time since a peer last responded to this leader; `None` if it never has.
+pub(super) fn silence(id: u64, metrics: &RaftMetrics<Types>) -> Option<Duration> {
+    Some(metrics.heartbeat.as_ref()?.get(&id)?.as_ref()?.elapsed())
 }
 
 /// How many responses may wait to be sent.
@@ -351,7 +348,7 @@ impl Consensus {
         request: peers::VoteRequest,
     ) -> Result<peers::VoteResponse, Status> {
         let is_pre_vote = request.is_pre_vote;
-        let own = self.raft.metrics().borrow_watched().vote;
+        let own = self.metrics.borrow_watched().vote;
         let request = messages::to_vote_request(request, own)?;
         let voted = if is_pre_vote {
             self.raft.pre_vote(request).await

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, RaftError};
-use openraft::{ChangeMembers, Instant, RaftMetrics};
+use openraft::{ChangeMembers, RaftMetrics};
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::timeout;
 
-use super::consensus::{COMMIT_TIMEOUT, Consensus};
+use super::consensus::{COMMIT_TIMEOUT, Consensus, silence};
 use super::types::Types;
 use crate::cluster::peers::peer::Peer;
 use crate::wire::peers::LeaderCause;
@@ -106,8 +106,7 @@ impl Consensus {
     /// The index of the joint configuration, if one is in effect. Until the change's second step, committing needs a
     /// quorum of the old voters and one of the new ones.
     pub(crate) fn joint_config_index(&self) -> Option<u64> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let members = &metrics.membership_config;
         let is_half_done = members.membership().get_joint_config().len() > 1;
         members.log_id().as_ref().map(|id| id.index).filter(|_| is_half_done)
@@ -115,8 +114,7 @@ impl Consensus {
 
     /// Whether this node is a voter, in both halves of a joint configuration if there is one.
     pub(crate) fn is_full_voter(&self) -> bool {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let sets = metrics.membership_config.membership().get_joint_config();
         !sets.is_empty() && sets.iter().all(|voters| voters.contains(&metrics.id))
     }
@@ -153,21 +151,17 @@ impl Consensus {
 
     /// Whether a peer has responded to this leader recently.
     pub(crate) fn is_responsive(&self, id: u64) -> bool {
-        let metrics = self.raft.metrics();
-        self.has_response_from(id, &metrics.borrow_watched())
+        self.has_response_from(id, &self.metrics.borrow_watched())
     }
 
     fn has_response_from(&self, id: u64, metrics: &RaftMetrics<Types>) -> bool {
-        let responded =
-            metrics.heartbeat.as_ref().and_then(|responses| responses.get(&id)?.as_ref());
-        responded.is_some_and(|responded| responded.elapsed() <= self.leader_timeout)
+        silence(id, metrics).is_some_and(|silence| silence <= self.leader_timeout)
     }
 
     /// The best target of a leadership transfer among the responsive voters: an eligible one first, then the highest
     /// match index.
     pub(crate) fn successor(&self, is_eligible: impl Fn(u64) -> bool) -> Option<u64> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let others = metrics.replication.as_ref()?.iter();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         let others = others.filter(|(id, _)| {

@@ -73,23 +73,21 @@ fn from_data(data: &Data) -> Option<entry::Payload> {
 
 pub(crate) fn to_entry(entry: peers::Entry) -> Result<EntryOf<Types>, Status> {
     let normal = |kind, bytes| EntryPayload::Normal(Data::Entry(kind, bytes));
+    let of_offsets = |kind, at: &[Offset]| normal(kind, WalEntry::encode_offsets(at).into());
     let payload = match entry.payload {
         None => EntryPayload::Blank,
         Some(entry::Payload::Membership(members)) => {
-            let members = membership_codec::decode(&members);
-            EntryPayload::Membership(
-                members.map_err(|error| Status::invalid_argument(error.to_string()))?,
-            )
+            let invalid = |error: io::Error| Status::invalid_argument(error.to_string());
+            EntryPayload::Membership(membership_codec::decode(&members).map_err(invalid)?)
         }
         Some(entry::Payload::Round(round)) => normal(EntryKind::Round, round),
         Some(entry::Payload::Frames(frames)) => normal(EntryKind::Frames, frames),
         Some(entry::Payload::LogStartOffset(lowest)) => {
-            normal(EntryKind::LogStart, WalEntry::encode_offsets(&[Offset(lowest)]).into())
+            of_offsets(EntryKind::LogStart, &[Offset(lowest)])
         }
-        Some(entry::Payload::Void(peers::Void { expected, next })) => normal(
-            EntryKind::Void,
-            WalEntry::encode_offsets(&[Offset(expected), Offset(next)]).into(),
-        ),
+        Some(entry::Payload::Void(peers::Void { expected, next })) => {
+            of_offsets(EntryKind::Void, &[Offset(expected), Offset(next)])
+        }
     };
     Ok(Entry { log_id: to_id(entry.id.ok_or_else(|| missing("id"))?), payload })
 }

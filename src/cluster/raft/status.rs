@@ -103,8 +103,7 @@ impl Consensus {
 
     pub(crate) fn status(&self) -> RaftStatus {
         let leader = self.leader();
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
 
         let membership = metrics.membership_config.membership();
         let voters: BTreeSet<u64> = membership.voter_ids().collect();
@@ -190,8 +189,7 @@ impl Consensus {
     /// The current leader, which may be this node. openraft names a leader until the next one is elected, so this
     /// leaves out one that has lost its quorum or has gone silent.
     pub(crate) fn leader(&self) -> Option<u64> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let leader = metrics.current_leader.filter(|leader| match metrics.state {
             ServerState::Leader => self.quorum.overdue(&metrics).is_none(),
             ServerState::Shutdown => false,
@@ -202,15 +200,14 @@ impl Consensus {
 
     /// When this node stopped leading because no quorum responded. `None` once one does, or it hears of a newer term.
     pub(crate) fn quorum_lost_at(&self) -> Option<Instant> {
-        let metrics = self.raft.metrics();
-        let metrics = metrics.borrow_watched();
+        let metrics = self.metrics.borrow_watched();
         let overdue = metrics.state.is_leader().then(|| self.quorum.overdue(&metrics))??;
         Instant::now().checked_sub(overdue)
     }
 
     /// Whether this node was elected, but has no quorum that commits its entries.
     pub(crate) fn is_stalled(&self) -> bool {
-        let is_elected = self.raft.metrics().borrow_watched().state.is_leader();
+        let is_elected = self.metrics.borrow_watched().state.is_leader();
         let is_stuck = self.quorum.commit_stall() > self.max_commit_stall();
         is_elected && (is_stuck || self.leader().is_none())
     }
@@ -240,8 +237,7 @@ impl Consensus {
 
     /// A node's name and address according to the membership.
     pub(crate) fn peer(&self, id: u64) -> Option<Peer> {
-        let metrics = self.raft.metrics();
-        metrics.borrow_watched().membership_config.membership().get_node(&id).cloned()
+        self.metrics.borrow_watched().membership_config.membership().get_node(&id).cloned()
     }
 
     pub(crate) fn changes(&self) -> Changes {

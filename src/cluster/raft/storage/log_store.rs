@@ -34,8 +34,32 @@ pub(crate) struct LogStore {
 }
 
 impl LogStore {
+    /// Starts the writer thread and the fsync thread. The next entries are written during an fsync, and the Raft thread
+    /// never blocks on either.
     pub(crate) fn new(log: SharedLog, links: Option<Links>) -> io::Result<LogStore> {
-        let writes = start_threads(&log)?;
+        let (appended, unsynced) = mpsc::unbounded_channel();
+        let synced = log.clone();
+        let mut evicted = Evicted::default();
+        start_worker("proglog-sync", unsynced, move |appends| {
+            sync(&synced, appends);
+            synced.wal.evict_old_pages(&mut evicted);
+        })?;
+
+        let (writes, waiting) = mpsc::unbounded_channel();
+        let target = log.clone();
+        start_worker("proglog-write", waiting, move |writes| {
+            for Write { entries, flushed, written } in writes {
+                // The fsync begins before Raft has learned of the write.
+                let done = write(&target, &entries).and_then(|()| {
+                    let is_taken = appended.send(flushed).is_ok();
+                    is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
+                });
+                if done.is_ok() {
+                    target.cache.add(entries);
+                }
+                let _ = written.send(done);
+            }
+        })?;
         Ok(LogStore { log, links, writes })
     }
 }
@@ -109,34 +133,6 @@ struct Write {
     flushed: IOFlushed<Types>,
     /// Notified when they are readable.
     written: oneshot::Sender<io::Result<()>>,
-}
-
-/// Starts the writer thread and the fsync thread. The next entries are written during an fsync, and the Raft thread
-/// never blocks on either.
-fn start_threads(log: &SharedLog) -> io::Result<UnboundedSender<Write>> {
-    let (appended, unsynced) = mpsc::unbounded_channel();
-    let synced = log.clone();
-    let mut evicted = Evicted::default();
-    start_worker("proglog-sync", unsynced, move |appends| {
-        sync(&synced, appends);
-        synced.wal.evict_old_pages(&mut evicted);
-    })?;
-    let (writes, waiting) = mpsc::unbounded_channel();
-    let log = log.clone();
-    start_worker("proglog-write", waiting, move |writes| {
-        for Write { entries, flushed, written } in writes {
-            // The fsync begins before Raft has learned of the write.
-            let done = write(&log, &entries).and_then(|()| {
-                let is_taken = appended.send(flushed).is_ok();
-                is_taken.then_some(()).ok_or_else(|| io::Error::other("nothing is synced"))
-            });
-            if done.is_ok() {
-                log.cache.add(entries);
-            }
-            let _ = written.send(done);
-        }
-    })?;
-    Ok(writes)
 }
 
 fn write(log: &SharedLog, entries: &[EntryOf<Types>]) -> io::Result<()> {

@@ -182,6 +182,7 @@ impl SharedLog {
         self.visible.subscribe()
     }
 
+    /// Notifies when a log grows or is deleted.
     pub(crate) fn watch(&self, id: LogId) -> watch::Receiver<()> {
         self.watched.lock().entry(id).or_default().subscribe()
     }
@@ -279,18 +280,6 @@ impl DiskFull {
         if !lacked && let Some(error) = error {
             tracing::error!("{error}; there is no checkpoint until space is freed");
         }
-    }
-
-    pub(crate) fn begin_wait(&self) {
-        self.state().n_waiting += 1;
-    }
-
-    pub(crate) fn end_wait(&self) {
-        self.state().n_waiting -= 1;
-    }
-
-    pub(crate) fn clear(&self) {
-        self.state().error = None;
     }
 
     /// Lets writes wait from now on.
@@ -391,14 +380,14 @@ impl SharedLog {
         let mut written = self.replica.ballast().retry(&mut attempt);
         if is_full(&written) && may_sleep() {
             // Counted first, so that no other write clears the disk-full state.
-            self.disk_full.begin_wait();
+            self.disk_full.state().n_waiting += 1;
             self.disk_full.note(&written);
             self.waits.during(|| {
                 while is_full(&written) && self.disk_full.wait() {
                     written = attempt();
                 }
             });
-            self.disk_full.end_wait();
+            self.disk_full.state().n_waiting -= 1;
         }
 
         // A small write may succeed while records are still rejected. The log is asked only while the disk is full,
@@ -424,7 +413,7 @@ impl SharedLog {
             member.lasting_refusal().map_or(Ok(()), Err)
         });
         // While the disk counts as full, appends are rejected before openraft could notice that the log has failed.
-        looked.await.inspect_err(|_| self.disk_full.clear())
+        looked.await.inspect_err(|_| self.disk_full.state().error = None)
     }
 
     /// Like [`SharedLog::write`], on the blocking pool. Raft waits for it and starts no other write meanwhile, so only
