@@ -17,7 +17,7 @@ use super::peers::protocol::{INCOMPATIBLE, is_compatible};
 use super::raft::ChangeError;
 use super::requests::peer_copy::record_lost;
 use super::requests::{bucket, forwarded, truncation};
-use super::runtime::machine::{now_us, spawn_blocking};
+use super::runtime::machine::now_us;
 use crate::error::StableCode;
 use crate::log::node::replica::{Checkpoint, EntryKind, WalEntry};
 use crate::log::{FrameForm, Log, LogError, LogId, LogName, Offset};
@@ -85,9 +85,9 @@ impl PeersService {
         read: impl FnOnce(&Log) -> Result<T, LogError> + Send + 'static,
     ) -> Result<T, Status> {
         let member = self.member(route)?;
-        let replica = Arc::clone(member.consensus.replica());
-        let log = replica.log(LogId(id)).ok_or_else(|| Status::not_found("it has no such log"))?;
-        let read = spawn_blocking(move || replica.with_log(&log, read)).await;
+        let log = member.consensus.replica().log(LogId(id));
+        let log = log.ok_or_else(|| Status::not_found("it has no such log"))?;
+        let read = member.on_replica(move |replica| replica.with_log(&log, read)).await;
         read.unwrap_or(Err(LogError::Panicked)).map_err(|error| match error {
             LogError::Aborted { .. } => Status::aborted(error.to_string()),
             LogError::OutOfRange { .. } => Status::out_of_range(error.to_string()),
@@ -123,14 +123,13 @@ async fn withheld_frames(
     request: &peers::FramesRequest,
     failure: Status,
 ) -> Result<peers::Frames, Status> {
-    let replica = Arc::clone(member.consensus.replica());
     let log = LogId(request.log);
     let start = Offset(request.start);
     if request.wants_confirmation {
-        let tag = spawn_blocking(move || replica.unconfirmed_tag(log, start)).await.ok().flatten();
+        let tag = member.on_replica(move |it| it.unconfirmed_tag(log, start)).await.ok().flatten();
         let frames = peers::Frames { unconfirmed_tag: tag, ..peers::Frames::default() };
         if tag.is_some() { Ok(frames) } else { Err(failure) }
-    } else if replica.awaits_confirmation(log, start) {
+    } else if member.consensus.replica().awaits_confirmation(log, start) {
         Err(Status::unavailable("it waits for a peer to confirm its segment"))
     } else {
         Err(failure)
@@ -340,17 +339,15 @@ impl Peers for PeersService {
         let log =
             to_log(log).ok_or_else(|| Status::invalid_argument("the log's name isn't valid"))?;
         let member = self.member(route)?;
-        let (lowest, rejection) =
-            match truncation::truncate_as_leader(&self.state, member, log, Offset(offset)).await {
-                Ok(lowest) => (lowest, None),
-                // These are about this node, so the follower's client has to try again at the next leader.
-                Err(error)
-                    if matches!(error.code, StableCode::Closed | StableCode::TakesNoPart) =>
-                {
-                    return Err(Status::unavailable(error.to_string()));
-                }
-                Err(error) => (Offset(0), Some(to_rejection(&error))),
-            };
+        let truncated = truncation::truncate_as_leader(&self.state, member, log, Offset(offset));
+        let (lowest, rejection) = match truncated.await {
+            Ok(lowest) => (lowest, None),
+            // These are about this node, so the follower's client has to try again at the next leader.
+            Err(error) if matches!(error.code, StableCode::Closed | StableCode::TakesNoPart) => {
+                return Err(Status::unavailable(error.to_string()));
+            }
+            Err(error) => (Offset(0), Some(to_rejection(&error))),
+        };
         Ok(Response::new(peers::TruncateResponse { lowest_offset: lowest.0, rejection }))
     }
 

@@ -161,10 +161,8 @@ pub async fn pack(node: &Node, id: LogId, options: PackOptions) -> Result<Packed
 /// # Errors
 /// Why the segment is as it was.
 pub async fn repair(node: &Node, id: LogId, offset: Offset) -> Result<(), String> {
-    repair_segment(&node.cluster_backend, id, offset)
-        .await
-        .map(drop)
-        .map_err(|error| error.to_string())
+    let repaired = repair_segment(&node.cluster_backend, id, offset).await;
+    repaired.map(drop).map_err(|error| error.to_string())
 }
 
 /// Reads a node's own copy of a log, without the help of its peers. Returns `None` if the node lacks the log.

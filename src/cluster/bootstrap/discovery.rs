@@ -14,6 +14,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::{GOSSIP_INTERVAL, NodeState};
 use crate::cluster::peers::channels::ChannelKind;
 use crate::cluster::peers::peer::{Peer, to_members, to_peers};
+use crate::cluster::peers::peer_table::call_error;
 use crate::cluster::runtime::machine::random_id;
 use crate::log::{LogError, Offset};
 use crate::service::ProgressNote;
@@ -201,30 +202,25 @@ impl NodeState {
 
     /// Durably adopts the ID of a cluster that another node bootstraps.
     pub(crate) async fn promise(&self, request: PromiseRequest) -> Result<NodeInfo, Status> {
-        let theirs = to_peers(&request.initial_voters);
-        let ours = self.config.seeds.initial_voters();
-        if theirs != ours {
-            return Err(Status::failed_precondition(format!(
-                "{} was started with another list of nodes",
-                self.config.name
-            )));
+        let name = &self.config.name;
+        if to_peers(&request.initial_voters) != self.config.seeds.initial_voters() {
+            let reason = format!("{name} was started with another list of nodes");
+            return Err(Status::failed_precondition(reason));
         }
-        let promised = self.create_member(request.cluster).await;
-        promised.map_err(|error| {
-            Status::failed_precondition(format!("{} can't join: {error}", self.config.name))
-        })?;
+        let failed = |error| Status::failed_precondition(format!("{name} can't join: {error}"));
+        self.create_member(request.cluster).await.map_err(failed)?;
         Ok(self.describe())
     }
 }
 
-/// Why the node of `info` can't reach the node `id`, if it reports that.
+/// The [`call_error`] that a node reports of the node `id`, with advice.
 fn reported_error(info: &NodeInfo, id: u64) -> Option<String> {
-    let report = info.reports.iter().find(|report| report.id == id && !report.error.is_empty())?;
-    let advice = match report.error.contains(", resolved to ") {
+    let error = call_error(info, id)?;
+    let advice = match error.contains(", resolved to ") {
         true => "if that isn't this node's address, wait for DNS or correct it",
         false => "check the firewall, --peer-addr and --advertise-peer",
     };
-    Some(format!("{} can't reach this node ({}): {advice}", info.name, report.error))
+    Some(format!("{} can't reach this node ({error}): {advice}", info.name))
 }
 
 /// The state of a node's search for its cluster.
@@ -275,11 +271,8 @@ impl WaitReporter {
         // Another reason to wait says nothing about whether the node is reachable.
         self.got = None;
         self.progress.wait(reason.to_owned());
-        let is_known = self
-            .last
-            .as_ref()
-            .is_some_and(|(last, at)| last == reason && at.elapsed() < NOTICE_INTERVAL);
-        if !is_known {
+        let recent = self.last.as_ref().filter(|(_, at)| at.elapsed() < NOTICE_INTERVAL);
+        if recent.is_none_or(|(last, _)| last != reason) {
             tracing::warn!("waiting for the cluster: {reason}");
             self.last = Some((reason.to_owned(), Instant::now()));
         }

@@ -61,10 +61,6 @@ pub(crate) fn plan(
         (None, _) => {}
     }
 
-    let silent: Vec<&str> = responses
-        .iter()
-        .filter_map(|response| response.info.as_ref().err().map(String::as_str))
-        .collect();
     let initial_voters = seeds.initial_voters();
     let has_other_list = |info: &&NodeInfo| to_peers(&info.initial_voters) != initial_voters;
     if let Some(info) = nodes().find(has_other_list).filter(|_| !initial_voters.is_empty()) {
@@ -83,20 +79,17 @@ pub(crate) fn plan(
         return BootstrapPlan::Wait(reason);
     }
 
+    let failures = responses.iter().filter_map(|response| response.info.as_ref().err());
+    let silent = Vec::from_iter(failures.map(String::as_str));
     if !silent.is_empty() {
-        return BootstrapPlan::Wait(format!(
-            "no cluster yet, and no response from {}",
-            silent.join("; ")
-        ));
+        let silent = silent.join("; ");
+        return BootstrapPlan::Wait(format!("no cluster yet, and no response from {silent}"));
     }
-    if initial_voters.is_empty() {
+    let Some(first) = initial_voters.first() else {
         return BootstrapPlan::Wait("the others belong to no cluster yet".to_owned());
-    }
-    if initial_voters[0].name != name {
-        return BootstrapPlan::Wait(format!(
-            "{} is to bootstrap the cluster",
-            initial_voters[0].name
-        ));
+    };
+    if first.name != name {
+        return BootstrapPlan::Wait(format!("{} is to bootstrap the cluster", first.name));
     }
 
     match nodes().find(|info| info.cluster != 0) {

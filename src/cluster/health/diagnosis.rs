@@ -12,7 +12,7 @@ use super::voters::{Voters, count_voters, is_available, other_cluster};
 use crate::cluster::member::clock_skew;
 use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
-use crate::cluster::peers::peer_table::{MAX_SILENCE, PeerState};
+use crate::cluster::peers::peer_table::{MAX_SILENCE, PeerState, call_error};
 use crate::cluster::raft::RaftStatus;
 use crate::wire::peers::{self, NodeInfo, Repair};
 
@@ -93,7 +93,7 @@ impl<'a> Diagnosis<'a> {
             .or_else(|| slow_round_trip(peer.round_trip()?, self.state.config.timing.heartbeat))
             .or_else(|| wrong_clock(clock_ms?, &self.me.name))
             .or_else(|| self.reported_by_leader(node));
-        main.into_iter().chain(info.problems).reduce(|one, other| format!("{one}; {other}"))
+        joined(main, info.problems)
     }
 
     /// The problem that a node reports about itself.
@@ -107,16 +107,12 @@ impl<'a> Diagnosis<'a> {
             let gives_way = if node.is_voter && self.voters.n_all > 1 { GIVES_WAY } else { "" };
             let advice = with_repair(info, &self.replacement(node));
             let damage = format!("{}; {gives_way}{advice}", info.damage);
-            return Some(
-                full_disk.map_or(damage.clone(), |full_disk| format!("{full_disk}; {damage}")),
-            );
+            return joined(full_disk, [damage]);
         }
-        let own = full_disk.or_else(|| {
-            let reason = Some(&info.unavailable_reason).filter(|reason| !reason.is_empty());
-            reason.map(|reason| format!("it is unavailable: {reason}"))
-        });
+        let reason = Some(&info.unavailable_reason).filter(|reason| !reason.is_empty());
+        let own = full_disk.or_else(|| reason.map(|reason| format!("it is unavailable: {reason}")));
         let snapshot = Some(info.snapshot_status.clone()).filter(|status| !status.is_empty());
-        own.into_iter().chain(snapshot).reduce(|own, snapshot| format!("{own}; {snapshot}"))
+        joined(own, snapshot)
     }
 
     /// How to replace a node, if the others can do without it.
@@ -180,11 +176,8 @@ impl<'a> Diagnosis<'a> {
         let nodes = self.state.peer_table.recent_gossip(MAX_SILENCE);
         let leader =
             nodes.iter().find(|info| info.cluster == self.me.cluster && info.leader == info.id)?;
-        let report = leader
-            .reports
-            .iter()
-            .find(|report| report.id == node.id && !report.error.is_empty())?;
-        Some(format!("the leader, {}, can't reach it ({})", leader.name, report.error))
+        let error = call_error(leader, node.id)?;
+        Some(format!("the leader, {}, can't reach it ({error})", leader.name))
     }
 
     /// The problems of the cluster as a whole.
@@ -214,12 +207,9 @@ impl<'a> Diagnosis<'a> {
             None => Leader::Missing(self.state.leaderless_for()),
         };
         let half_done = self.member.consensus.joint_config_index().map(|_| HALF_DONE.to_owned());
-        let different = [self.different_retention(), self.different_compression()];
-        [availability(self.voters, leader), half_done]
-            .into_iter()
-            .chain(different)
-            .flatten()
-            .collect()
+        let available = availability(self.voters, leader);
+        let all = [available, half_done, self.different_retention(), self.different_compression()];
+        all.into_iter().flatten().collect()
     }
 
     /// The leader's limits count, so a failover could remove records that were meant to stay.
@@ -256,6 +246,10 @@ impl<'a> Diagnosis<'a> {
     }
 }
 
+fn joined(first: Option<String>, others: impl IntoIterator<Item = String>) -> Option<String> {
+    first.into_iter().chain(others).reduce(|one, other| format!("{one}; {other}"))
+}
+
 fn retention_flags(peers::Retention { max_age_ms, max_bytes, .. }: peers::Retention) -> String {
     let age = |ms| SignedDuration::from_millis(i64::try_from(ms).unwrap_or(i64::MAX));
     let age = max_age_ms.map(|ms| format!("--retain-age {:#}", age(ms)));
@@ -277,12 +271,9 @@ fn slow_round_trip(round_trip: Duration, heartbeat: Duration) -> Option<String> 
 
 fn wrong_clock(clock_ms: i64, seen_by: &str) -> Option<String> {
     let difference = Duration::from_millis(clock_ms.unsigned_abs());
-    (difference > clock_skew::MAX_DIFFERENCE).then(|| {
-        format!(
-            "its clock and that of {seen_by} differ by {} s: correct them",
-            difference.as_secs()
-        )
-    })
+    let seconds = difference.as_secs();
+    (difference > clock_skew::MAX_DIFFERENCE)
+        .then(|| format!("its clock and that of {seen_by} differ by {seconds} s: correct them"))
 }
 
 #[derive(Clone, Copy, Debug)]

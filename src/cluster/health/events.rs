@@ -134,11 +134,8 @@ impl Incidents {
             lasts
         });
         for Finding { subject, text, is_logged } in found {
-            let kind: String = text
-                .chars()
-                .take_while(|letter| *letter != '(')
-                .filter(|letter| !letter.is_ascii_digit())
-                .collect();
+            let before_error = text.chars().take_while(|letter| *letter != '(');
+            let kind: String = before_error.filter(|letter| !letter.is_ascii_digit()).collect();
             let new = || Incident { kind: kind.clone(), since: now, is_logged };
             let incident = self.open.entry(subject).or_insert_with(new);
             if incident.kind != kind {

@@ -111,14 +111,11 @@ async fn probe_if_leader(state: &NodeState, member: &Member, id: u64) -> Result<
 
 fn wrong_node(address: &str, found: &NodeInfo, cluster: u64) -> CallFailure {
     let is_other_cluster = found.cluster != 0 && found.cluster != cluster;
+    let name = &found.name;
     let error = match is_other_cluster {
-        true => format!(
-            "{} at {address} belongs to another cluster, {:016x}",
-            found.name, found.cluster
-        ),
+        true => format!("{name} at {address} belongs to another cluster, {:016x}", found.cluster),
         false => format!(
-            "{} at {address} has another node ID, so its directory is new, or is that of a former node",
-            found.name
+            "{name} at {address} has another node ID, so its directory is new, or is that of a former node"
         ),
     };
     CallFailure { error, is_other_cluster }

@@ -16,6 +16,7 @@ use crate::cluster::member::local_member::Member;
 use crate::cluster::member::node_state::NodeState;
 use crate::cluster::member::outcome::no_leader;
 use crate::cluster::peers::leader_causes::explain;
+use crate::cluster::peers::peer_table::call_error;
 use crate::cluster::raft::{Consensus, Leadership};
 use crate::error::StableCode;
 use crate::log::LogError;
@@ -244,9 +245,6 @@ impl Others {
 
     /// Whether the calls of a quorum don't reach the leader.
     fn are_cut_off(&self, leader: u64) -> bool {
-        let is_cut_off = |info: &&NodeInfo| {
-            info.reports.iter().any(|report| report.id == leader && !report.error.is_empty())
-        };
-        self.gossip.iter().filter(is_cut_off).count() >= self.quorum
+        self.gossip.iter().filter_map(|info| call_error(info, leader)).count() >= self.quorum
     }
 }

@@ -67,22 +67,16 @@ impl ClusterBackend {
         let health = Health { rejection: unready.clone(), unready, n_leader_changes: 0 };
         let health = watch::Sender::new(health);
         let broker_state = watch::Sender::new(broker_monitor::current(&state, &member));
+        let broker = broker_monitor::run(Arc::clone(&state), member.clone(), broker_state.clone());
         let tasks = [
-            tokio::spawn(broker_monitor::run(
-                Arc::clone(&state),
-                member.clone(),
-                broker_state.clone(),
-            )),
+            tokio::spawn(broker),
             tokio::spawn(monitor::monitor(Arc::clone(&state), member.clone(), health.clone())),
             tokio::spawn(rejection::probe_free_space(member.consensus.clone())),
         ];
 
-        let table = Arc::new(NodeLogs::new(
-            member.clone(),
-            health.subscribe(),
-            Meter::new(metrics),
-            state.bucket.clone(),
-        ));
+        let meter = Meter::new(metrics);
+        let bucket = state.bucket.clone();
+        let table = Arc::new(NodeLogs::new(member.clone(), health.subscribe(), meter, bucket));
         if let Some(scrub) = &state.health_state.scrub {
             disown_foreign_stores(&*table, scrub);
         }

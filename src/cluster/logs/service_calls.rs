@@ -185,11 +185,8 @@ impl Backend for ClusterBackend {
     fn delete_records<'a>(&'a self, log: &'a LogRef, before: Offset) -> Reply<'a, Offset> {
         Box::pin(async move {
             let applied = self.table.applied(&log.0, log.1)?;
-            let consensus = self.member.consensus.clone();
-            let segments = ClusterBackend::blocking(move || {
-                consensus.replica().segments_for_removal(&applied)
-            })
-            .await?;
+            let segments = self.member.on_replica(move |it| it.segments_for_removal(&applied));
+            let segments = segments.await.map_err(ServiceError::internal)??;
             let kind = RemovalKind::Deletion { needs_space: false };
             let removal = LeaderRequest::Remove { log: log.clone(), kind, before, segments };
             self.member.trim(removal).await

@@ -121,14 +121,10 @@ pub enum Seeds {
 impl Seeds {
     /// The initial voters, sorted by name. Empty for a node that joins.
     pub(crate) fn initial_voters(&self) -> Vec<Peer> {
-        match self {
-            Seeds::Found(initial_voters) => {
-                let mut initial_voters = initial_voters.clone();
-                initial_voters.sort();
-                initial_voters
-            }
-            Seeds::Join(_) => Vec::new(),
-        }
+        let Seeds::Found(initial_voters) = self else { return Vec::new() };
+        let mut initial_voters = initial_voters.clone();
+        initial_voters.sort();
+        initial_voters
     }
 
     pub(crate) fn addresses(&self) -> Vec<String> {

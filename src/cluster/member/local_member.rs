@@ -272,12 +272,8 @@ impl Member {
         }
         let info = self.links.peer_table.gossip(id)?;
         let percent = |percent| u8::try_from(percent).unwrap_or(100);
-        (info.disk_percent > 0).then(|| {
-            ServiceError::disk_nearly_full(
-                percent(info.disk_percent),
-                percent(info.disk_low_percent),
-            )
-        })
+        let used = percent(info.disk_percent);
+        (used > 0).then(|| ServiceError::disk_nearly_full(used, percent(info.disk_low_percent)))
     }
 }
 

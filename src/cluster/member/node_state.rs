@@ -171,11 +171,8 @@ impl NodeState {
         let consensus =
             started.map_err(|error| LogError::io("start Raft in", &self.config.dir, error))?;
 
-        let disk = Arc::new(Disk::new(
-            self.config.dir.clone(),
-            self.config.watermarks,
-            consensus.replica(),
-        ));
+        let dir = self.config.dir.clone();
+        let disk = Arc::new(Disk::new(dir, self.config.watermarks, consensus.replica()));
         // The leader's first entries may come before the monitor's first measurement.
         let measured = Arc::clone(&disk);
         spawn_blocking(move || measured.measure()).await.map_err(|_| LogError::Panicked)?;

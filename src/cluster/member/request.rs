@@ -366,12 +366,8 @@ fn from_settings(change: SettingsChange) -> Vec<peers::Setting> {
 }
 
 fn to_settings(messages: &[peers::Setting]) -> SettingsChange {
-    SettingsChange::from_fn(|key| {
-        messages
-            .get(position_of(key))
-            .filter(|setting| setting.is_changed)
-            .map(|setting| setting.value)
-    })
+    let changed = |key| messages.get(position_of(key)).filter(|setting| setting.is_changed);
+    SettingsChange::from_fn(|key| changed(key).map(|setting| setting.value))
 }
 
 fn from_update(name: &LogName, id: LogId, update: &CursorUpdate) -> peers::CursorUpdate {

@@ -1,6 +1,6 @@
 //! The connections to peers.
 
-use std::collections::HashMap;
+use std::collections::hash_map::{Entry, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -71,13 +71,9 @@ impl Channels {
         channel_kind: ChannelKind,
     ) -> Result<PeersClient<Channel>, Status> {
         let mut open = self.open.lock();
-        let channel = match open.get(&(address.to_owned(), channel_kind)) {
-            Some(channel) => channel.clone(),
-            None => {
-                let channel = self.connect(address)?;
-                open.insert((address.to_owned(), channel_kind), channel.clone());
-                channel
-            }
+        let channel = match open.entry((address.to_owned(), channel_kind)) {
+            Entry::Occupied(known) => known.get().clone(),
+            Entry::Vacant(new) => new.insert(self.connect(address)?).clone(),
         };
         Ok(PeersClient::new(channel)
             .max_decoding_message_size(MAX_MESSAGE_BYTES)

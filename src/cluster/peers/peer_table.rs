@@ -86,6 +86,11 @@ pub(crate) struct CallFailure {
     pub(crate) is_other_cluster: bool,
 }
 
+/// Why the node of `info` can't reach the node `id`, if it reports that.
+pub(crate) fn call_error(info: &NodeInfo, id: u64) -> Option<&str> {
+    Some(&info.reports.iter().find(|report| report.id == id && !report.error.is_empty())?.error)
+}
+
 impl PeerState {
     /// Why this node's calls fail, and for how long they have, if that is more than a moment.
     pub(crate) fn outage(&self) -> Option<(&CallFailure, Duration)> {
