@@ -89,9 +89,8 @@ impl Outcome {
 
     /// Whether the pass has removed records or logs from the backup.
     pub(crate) fn has_pruned(&self) -> bool {
-        self.logs
-            .iter()
-            .any(|log| log.n_pruned > 0 || (log.offsets.is_none() && log.set_aside.is_none()))
+        let is_deleted = |log: &Copied| log.offsets.is_none() && log.set_aside.is_none();
+        self.logs.iter().any(|log| log.n_pruned > 0 || is_deleted(log))
     }
 }
 

@@ -168,7 +168,7 @@ pub(crate) fn open_destination(
     options: &Options,
     observer: &dyn Observer,
 ) -> Result<BackupDir, BackupError> {
-    let logs = source::logs(source, options.listed())?;
+    let logs = source::listing(source, options.listed())?.logs;
     if !logs.iter().any(|log| options.selects(&log.name)) {
         return Err(BackupError::AllExcluded);
     }

@@ -17,10 +17,6 @@ use crate::log::{Catalog, Cursor, LogChoice, LogEntry, LogError, LogName, Offset
 use crate::text::time::display_time;
 use crate::text::words::{named, quoted};
 
-/// The usual reason to set the copy of one of Kafka's topics aside.
-#[cfg(feature = "program")]
-pub(super) const RECREATED: &str = "was deleted and created again";
-
 /// What a run copies, and what it may change in the backup.
 #[derive(Default)]
 pub(crate) struct Options {

@@ -183,22 +183,14 @@ impl Cut {
     }
 }
 
-/// Lists all logs of the source, or those that `only` covers. Fails if the source is an unfinished copy, or if a server
-/// shows the caller no log, because the backup would look complete although it isn't.
-pub(super) fn logs(
-    source: &dyn Source,
-    only: Option<&LogName>,
-) -> Result<Vec<LogEntry>, BackupError> {
-    Ok(listing(source, only)?.logs)
-}
-
 pub(super) struct SourceListing {
     pub(super) logs: Vec<LogEntry>,
     /// The failure to report if they come from the memory of a server that has lost its catalog.
     pub(super) lost_catalog: Option<BackupError>,
 }
 
-/// Like [`logs`], but also tells whether the source has lost its catalog.
+/// Lists all logs of the source, or those that `only` covers. Fails if the source is an unfinished copy, or if a server
+/// shows the caller no log, because the backup would look complete although it isn't.
 pub(super) fn listing(
     source: &dyn Source,
     only: Option<&LogName>,

@@ -94,8 +94,6 @@ async fn increment(
 /// The error if the increments of a manifest lack records that it lists.
 pub(super) fn lacks_records(bucket: &Bucket, manifest: &Manifest) -> LogError {
     let path = ObjectKey::Manifest(manifest.id).path(&bucket.url);
-    LogError::BucketDamaged {
-        path,
-        reason: "its increments lack some of the records that it lists",
-    }
+    let reason = "its increments lack some of the records that it lists";
+    LogError::BucketDamaged { path, reason }
 }

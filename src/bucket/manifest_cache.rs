@@ -45,8 +45,8 @@ impl ManifestCache {
     /// Begins to load a confirmed manifest, unless one is being loaded. Fails if a download has just failed.
     pub(crate) fn load(self: &Arc<Self>, id: ObjectId) -> Result<PendingDownload, LogError> {
         let mut state = self.state.lock();
-        if let Some((failure, _)) =
-            state.failure.as_ref().filter(|(_, at)| at.elapsed() < FAILURE_TIME)
+        if let Some((failure, at)) = &state.failure
+            && at.elapsed() < FAILURE_TIME
         {
             return Err(failure.clone());
         }

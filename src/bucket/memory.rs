@@ -132,9 +132,8 @@ impl BucketStore for MemoryBucket {
             };
             if holds || ignores_condition {
                 objects.n_written += 1;
-                objects
-                    .by_name
-                    .insert(name, Object { bytes, version: objects.n_written.to_string() });
+                let version = objects.n_written.to_string();
+                objects.by_name.insert(name, Object { bytes, version });
             }
             holds || ignores_condition
         })
@@ -142,11 +141,8 @@ impl BucketStore for MemoryBucket {
 
     fn list(&self) -> Response<'_, Vec<(String, u64)>> {
         self.request(("LIST", ""), |objects, _| {
-            objects
-                .by_name
-                .iter()
-                .map(|(name, object)| (name.clone(), object.bytes.len() as u64))
-                .collect()
+            let all = objects.by_name.iter();
+            all.map(|(name, object)| (name.clone(), object.bytes.len() as u64)).collect()
         })
     }
 

@@ -214,9 +214,8 @@ impl PieceCache {
     pub(super) fn read_ahead(self: &Arc<Self>, layout: Layout, number: u64) {
         let mut state = self.state.lock();
         let behind = (0..=number).rev().take(MAX_READ_AHEAD_PIECES as usize);
-        let n_ahead = behind
-            .take_while(|number| state.pieces.contains_key(&(layout.key, *number)))
-            .count() as u64;
+        let is_there = |number: &u64| state.pieces.contains_key(&(layout.key, *number));
+        let n_ahead = behind.take_while(is_there).count() as u64;
         let absent =
             state.first_absent(layout.key, number + 1..layout.last().min(number + 1 + n_ahead));
         // Waiting until half of the window is used up makes the requests few and large.

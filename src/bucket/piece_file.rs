@@ -51,11 +51,8 @@ impl PieceFile {
     }
 
     pub(crate) fn open(self: &Arc<Self>) -> Result<PackReader, LogError> {
-        PackReader::open(
-            self.layout.key.path(&self.cache.bucket.url),
-            &self.info,
-            Arc::clone(self) as _,
-        )
+        let path = self.layout.key.path(&self.cache.bucket.url);
+        PackReader::open(path, &self.info, Arc::clone(self) as _)
     }
 
     /// Ends an attempt that has failed. If that was for missing bytes, this begins to download them, and returns what

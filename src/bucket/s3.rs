@@ -73,11 +73,8 @@ impl S3 {
         let options = ClientOptions::new().with_timeout_disabled().with_allow_http(is_plain);
         let options =
             options.with_no_system_certificates(is_plain && value(Setting::AccessKeyId).is_some());
-        let retries = RetryConfig {
-            backoff: BackoffConfig::default(),
-            max_retries: MAX_RETRIES,
-            retry_timeout: RETRY_TIME,
-        };
+        let backoff = BackoffConfig::default();
+        let retries = RetryConfig { backoff, max_retries: MAX_RETRIES, retry_timeout: RETRY_TIME };
         let builder = AmazonS3Builder::new().with_client_options(options).with_retry(retries);
         // A bucket with Object Lock demands a checksum. This one is computed for the signature anyway.
         let builder =
@@ -231,10 +228,8 @@ fn has_credentials(is_set: impl Fn(Setting) -> bool) -> bool {
 /// Checks an endpoint, at which the crate would otherwise panic, and returns whether it has no TLS.
 fn is_plain_http(endpoint: Option<&str>) -> Result<bool, String> {
     let Some(endpoint) = endpoint else { return Ok(false) };
-    let uri = endpoint
-        .parse::<hyper::Uri>()
-        .ok()
-        .filter(|uri| uri.host().is_some() && !endpoint.contains(['@', '?']));
+    let uri = endpoint.parse::<hyper::Uri>().ok();
+    let uri = uri.filter(|uri| uri.host().is_some() && !endpoint.contains(['@', '?']));
     let has_valid_port = |uri: &hyper::Uri| {
         uri.port().is_some() || uri.authority().map(|it| it.as_str()) == uri.host()
     };

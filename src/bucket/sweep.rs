@@ -24,9 +24,8 @@ pub(crate) async fn sweep(
     }
     let listed = bucket.list().await?;
     let is_old = |key: &ObjectKey| key.cycle().is_some_and(|cycle| cycle <= root.oldest_cycle());
-    let unneeded = Vec::from_iter(
-        listed.iter().map(|(key, _)| *key).filter(|key| is_old(key) && !needed.contains(key)),
-    );
+    let keys = listed.iter().map(|(key, _)| *key);
+    let unneeded = Vec::from_iter(keys.filter(|key| is_old(key) && !needed.contains(key)));
 
     bucket.delete(&unneeded).await?;
     Ok(unneeded.len())

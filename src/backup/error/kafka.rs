@@ -95,11 +95,8 @@ pub(crate) enum KafkaCopyError {
 impl KafkaCopyError {
     /// The error for one log that has records which no backup has copied from Kafka.
     pub(in crate::backup) fn changed(log: &LogName, backup: &Path) -> KafkaCopyError {
-        KafkaCopyError::Changed {
-            log: log.clone(),
-            other_topics: Vec::new(),
-            backup: backup.to_owned(),
-        }
+        let backup = backup.to_owned();
+        KafkaCopyError::Changed { log: log.clone(), other_topics: Vec::new(), backup }
     }
 
     pub(super) fn code(&self) -> StableCode {

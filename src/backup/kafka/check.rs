@@ -60,9 +60,8 @@ pub(super) fn check_all(
             partition.report.is_uncompared |= search.newest.is_none()
                 && partition.failure.is_none()
                 && !partition.copied().is_empty();
-            let compared = search
-                .newest
-                .map_or(Ok(()), |(offset, digest)| compare(session, partition, offset, digest));
+            let Some((offset, digest)) = search.newest else { continue };
+            let compared = compare(session, partition, offset, digest);
             partition.tolerate(compared)?;
         }
     }
@@ -82,12 +81,8 @@ fn inspect(
     let last = Offset(copy.offsets().end.0.saturating_sub(1));
     let expects_gap = !matches!(copy.find(last), Ok(FoundInCopy::Record(_)));
     let offsets = session.own(copy.finish())?;
-    partition.copy = Some(CopyState {
-        offsets: offsets.clone(),
-        lost_start,
-        needed_bytes,
-        ..CopyState::default()
-    });
+    partition.copy = Some(CopyState { offsets, lost_start, needed_bytes, ..CopyState::default() });
+    let offsets = partition.copied();
     if offsets.end > partition.progress.max_end {
         return Err(KafkaCopyError::changed(&partition.entry.name, session.path).into());
     }

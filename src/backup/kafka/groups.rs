@@ -90,10 +90,8 @@ pub(super) fn unstorable(
         cursor.is_none_or(|cursor| cursor.note != committed.metadata)
             && LogName::new(&committed.partition.topic).is_ok_and(|topic| selects(&topic))
     };
-    let lacking = groups
-        .groups
-        .iter()
-        .filter(|group| group.offsets.iter().any(|it| is_lacking(&group.name, it)));
+    let all = groups.groups.iter();
+    let lacking = all.filter(|group| group.offsets.iter().any(|it| is_lacking(&group.name, it)));
     let groups = named("group", &Vec::from_iter(lacking.map(|group| &group.name)))?;
     Some(KafkaCopyError::UnstorableGroups { groups }.into())
 }
@@ -113,13 +111,9 @@ impl<'a> ReportedOffsets<'a> {
             }
         }
         let is_readable = groups.groups.iter().map(|group| (&*group.name, group.error.is_none()));
+        let is_readable = BTreeMap::from_iter(is_readable);
         let is_list_complete = groups.maybe_hidden.is_none();
-        ReportedOffsets {
-            by_partition,
-            is_readable: is_readable.collect(),
-            is_list_complete,
-            now_us,
-        }
+        ReportedOffsets { by_partition, is_readable, is_list_complete, now_us }
     }
 
     /// Whether Kafka has reported all offsets of this group, which may be none.
@@ -134,10 +128,8 @@ impl<'a> ReportedOffsets<'a> {
         let mut cursors = Vec::new();
         for cursor in log.cursors().filter(|cursor| !names.contains(&*cursor.name)) {
             if cursor.is_group && self.knows(&cursor.name) {
-                notes.of_group(
-                    &cursor.name,
-                    "offsets that Kafka has deleted or expired are removed",
-                );
+                let text = "offsets that Kafka has deleted or expired are removed";
+                notes.of_group(&cursor.name, text);
             } else {
                 cursors.push(cursor.clone());
             }

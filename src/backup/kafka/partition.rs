@@ -185,9 +185,8 @@ impl CopiedPartition {
         }
         let may_lack_markers = !self.copied().is_empty() && self.n_missing() > 0;
         if self.is_resumed && may_lack_markers && self.is_late(now_us) {
-            return Some(
-                KafkaCopyError::MissedDeletes { log: name.clone(), offsets: self.missing() }.into(),
-            );
+            let offsets = self.missing();
+            return Some(KafkaCopyError::MissedDeletes { log: name.clone(), offsets }.into());
         }
         None
     }

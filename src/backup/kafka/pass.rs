@@ -106,9 +106,8 @@ impl<'a> KafkaPass<'a> {
         if listing.cluster_id != self.saved.cluster_id {
             let own_id = self.saved.cluster_id.clone();
             let backup = session.path.to_owned();
-            return Err(
-                KafkaCopyError::OtherCluster { own_id, id: listing.cluster_id, backup }.into()
-            );
+            let id = listing.cluster_id;
+            return Err(KafkaCopyError::OtherCluster { own_id, id, backup }.into());
         }
 
         groups::note_protocols(&self.source.groups, &mut self.notes);
@@ -253,9 +252,8 @@ impl<'a> KafkaPass<'a> {
             if !listing.is_refreshed && !partitions.iter().any(|it| it.is_written) {
                 continue;
             }
-            for (entry, partition) in
-                self.entries_of(topic, partitions, &catalog).into_iter().zip(partitions)
-            {
+            let of_topic = self.entries_of(topic, partitions, &catalog);
+            for (entry, partition) in of_topic.into_iter().zip(partitions) {
                 match listing.is_refreshed && partition.failure.is_none() {
                     true => copied.push((entry, partition.copied().end)),
                     false => entries.push(entry),
@@ -417,9 +415,8 @@ impl KafkaPass<'_> {
     ) -> Result<(), BackupError> {
         let session = self.session;
         self.read_bounds(due(partitions))?;
-        self.create(
-            partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err()).collect(),
-        )?;
+        let new = partitions.iter_mut().filter(|it| catalog.get(&it.entry.name).is_err());
+        self.create(new.collect())?;
         self.check(due(partitions))?;
 
         if is_first {
@@ -475,12 +472,10 @@ impl KafkaPass<'_> {
         }
         let mut logs: Vec<(LogEntry, Offset)> = Vec::new();
         for partition in partitions {
-            partition.progress = PartitionProgress {
-                max_end: partition.log_start(),
-                ..PartitionProgress::default()
-            };
+            let start = partition.log_start();
+            partition.progress = PartitionProgress { max_end: start, ..Default::default() };
             self.saved.logs.insert(partition.entry.id, partition.progress);
-            logs.push((partition.entry.clone(), partition.log_start()));
+            logs.push((partition.entry.clone(), start));
         }
         self.save()?;
         self.session.own(self.session.backup.create_all(&logs))

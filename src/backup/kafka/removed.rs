@@ -10,7 +10,7 @@ use super::source::SourceTopic;
 use crate::backup::error::BackupError;
 use crate::backup::error::kafka::KafkaCopyError;
 use crate::backup::outcome::{Copied, Outcome};
-use crate::backup::session::{RECREATED, Session};
+use crate::backup::session::Session;
 use crate::client::kafka::{KafkaClient, KafkaErrorKind};
 use crate::log::copies::backup::kafka_source::KafkaSource;
 use crate::log::{Catalog, LogEntry, LogName};
@@ -70,7 +70,8 @@ impl OldLogs<'_> {
         if !self.session.options.prunes {
             return Err(KafkaCopyError::Recreated { topic: topic.name.clone() }.into());
         }
-        self.session.set_aside(&Vec::from_iter(others.iter().copied().cloned()), RECREATED)?;
+        let copies = Vec::from_iter(others.iter().copied().cloned());
+        self.session.set_aside(&copies, "was deleted and created again")?;
         for log in others {
             let set_aside = Some(self.session.backup.path_of(log));
             outcome.logs.push(Copied { name: log.name.clone(), set_aside, ..Copied::default() });

@@ -157,9 +157,8 @@ impl<'a> SourceCluster<'a> {
     /// The topics to copy. Fails if `--log` names a topic that isn't among them.
     fn select(&self, cluster: Cluster) -> Result<Vec<(LogName, KafkaTopic)>, BackupError> {
         let named = cluster.topics.into_iter().filter_map(|it| Some((name_of(&it)?, it)));
-        let selected = Vec::from_iter(
-            named.filter(|(name, it)| !it.is_internal && self.options.selects(name)),
-        );
+        let selected = named.filter(|(name, it)| !it.is_internal && self.options.selects(name));
+        let selected = Vec::from_iter(selected);
         if !selected.is_empty() {
             return Ok(selected);
         }

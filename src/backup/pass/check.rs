@@ -144,8 +144,9 @@ impl BackupPass<'_> {
     /// default log, or the source has deleted one of the backup's logs. This also considers the logs that `--log` or
     /// `--exclude` leave out.
     pub(super) fn recognizes_source(&self, catalog: &Catalog) -> Result<bool, BackupError> {
+        let logs = source::listing(self.source, None)?.logs;
         let (default, named): (Vec<_>, Vec<_>) =
-            source::logs(self.source, None)?.into_iter().partition(|log| log.name.is_default());
+            logs.into_iter().partition(|log| log.name.is_default());
         let has_common_record =
             |log| self.check(log, catalog).is_ok_and(|log| log.compared > Compared::Nothing);
         Ok(named.iter().any(|log| catalog.find(&log.name, Some(log.id)).is_ok())
@@ -176,7 +177,7 @@ impl BackupPass<'_> {
                 copy.offsets().end.min(self.source.bounds_to_copy(log, Offset(0))?.offsets.end);
             self.follows(log, &copy, end, &self.source.frames(log, end..end)?)
         };
-        let mut restored = source::logs(self.source, None)?;
+        let mut restored = source::listing(self.source, None)?.logs;
         restored.retain(|log| !log.name.is_default() && catalog.get(&log.name).is_ok());
         Ok(restored.len() == catalog.logs().filter(|own| !own.name.is_default()).count()
             && restored.iter().any(|log| has_common_record(log).unwrap_or(false)))

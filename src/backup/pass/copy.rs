@@ -599,10 +599,7 @@ impl BackupPass<'_> {
             previous.excluded.contains(log)
                 || previous.only.as_ref().is_some_and(|only| !only.covers(log))
         };
-        if stalled.difference(&previous.stalled).any(was_left_out) {
-            None
-        } else {
-            previous.time_us
-        }
+        let were_left_out = stalled.difference(&previous.stalled).any(was_left_out);
+        if were_left_out { None } else { previous.time_us }
     }
 }

@@ -98,10 +98,8 @@ impl Placement {
             Rule::Keep => self.router.check_exists(partition)?,
             Rule::Check { accepts_loss } => {
                 if is_misplaced(of_key()) && !self.has_misplaced_key.replace(true) {
-                    let risk = RestoreError::MisplacedKey {
-                        topic: self.router.topic.clone(),
-                        fits: partitioner,
-                    };
+                    let topic = self.router.topic.clone();
+                    let risk = RestoreError::MisplacedKey { topic, fits: partitioner };
                     if !accepts_loss {
                         return Err(risk);
                     }

@@ -71,10 +71,8 @@ impl<'a> LiveLog<'a> {
 
         // A lost start is what a replacement mends.
         if let Some(problem) = found.problem_after_start().or(found.packs_error.as_deref()) {
-            return Err(RestoreError::LiveProblem {
-                log: found.name.clone(),
-                problem: problem.to_string(),
-            });
+            let log = found.name.clone();
+            return Err(RestoreError::LiveProblem { log, problem: problem.to_string() });
         }
         let outcomes = SourceOutcomes::unused();
         Ok(LiveLog {
@@ -135,19 +133,19 @@ impl<'a> LiveLog<'a> {
         mut range: Range<Offset>,
     ) -> Result<Option<RestoreError>, RestoreError> {
         while !range.is_empty() {
-            range.start =
-                match self.server.frames(&self.entry, range.clone()).map_err(RestoreError::Read) {
-                    Ok(frames) => frames.end(),
-                    Err(error) if error.is_live_damage() => return Ok(Some(error)),
-                    Err(error) if error.is(StableCode::OffsetOutOfRange) => {
-                        let start = self.server.start_of(&self.entry)?;
-                        if start <= range.start {
-                            return Err(self.changed_history());
-                        }
-                        start
+            let read = self.server.frames(&self.entry, range.clone()).map_err(RestoreError::Read);
+            range.start = match read {
+                Ok(frames) => frames.end(),
+                Err(error) if error.is_live_damage() => return Ok(Some(error)),
+                Err(error) if error.is(StableCode::OffsetOutOfRange) => {
+                    let start = self.server.start_of(&self.entry)?;
+                    if start <= range.start {
+                        return Err(self.changed_history());
                     }
-                    Err(error) => return Err(error),
-                };
+                    start
+                }
+                Err(error) => return Err(error),
+            };
         }
         Ok(None)
     }
@@ -202,9 +200,8 @@ pub(super) fn refresh(logs: &mut [LiveLog<'_>]) -> Result<(), RestoreError> {
         let id = log.entry.id;
         let now = described.get(&id).filter(|now| now.append_offset >= log.copied_to);
         let now = now.ok_or_else(|| log.changed_history())?;
-        log.listed = listed
-            .remove(&id)
-            .ok_or_else(|| RestoreError::NotReadable { log: log.entry.name.clone() })?;
+        let unreadable = || RestoreError::NotReadable { log: log.entry.name.clone() };
+        log.listed = listed.remove(&id).ok_or_else(unreadable)?;
         if !log.listed.numbers.is_unused() && now.next > log.copied_to {
             log.conversion.outcomes = server.outcomes(&log.listed, now.append_offset)?;
         }

@@ -141,10 +141,8 @@ impl<'a> ReplacedTopic<'a> {
         // Each run of a backup copies the settings, so a compacted backup doesn't show that compaction is intended.
         self.n_superseded = n_superseded;
         if n_superseded > 0 && !self.sources[0].entry.settings.compact {
-            return Err(RestoreError::OnlyCompacted {
-                topic: self.name.clone(),
-                n_records: n_superseded,
-            });
+            let topic = self.name.clone();
+            return Err(RestoreError::OnlyCompacted { topic, n_records: n_superseded });
         }
         Ok(false)
     }
@@ -192,12 +190,8 @@ impl<'a> ReplacedTopic<'a> {
 
     /// Whether the live logs are the very ones that the backup has copied.
     pub(super) fn has_same_ids(&self) -> bool {
-        self.keeps_offsets()
-            && self
-                .sources
-                .iter()
-                .zip(&self.live)
-                .all(|(source, live)| source.entry.id == live.entry.id)
+        let mut pairs = self.sources.iter().zip(&self.live);
+        self.keeps_offsets() && pairs.all(|(source, live)| source.entry.id == live.entry.id)
     }
 
     /// Whether the backup's topic has been deleted, and no restore has brought it back. Any topic continues a backup
