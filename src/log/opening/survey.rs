@@ -7,7 +7,6 @@
 //!
 //! Invariant: the kept and the withheld segments leave no gap, so no missing record passes for a removed one.
 
-use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -82,20 +81,16 @@ impl LogSurvey {
     }
 }
 
-/// `None` if the store is missing, or if the disk can't deliver it. A frame that seems to be from a newer version
-/// counts like that, too: that version would have said so in the node's checkpoint.
+/// `None` if the store is missing, or if the disk can't deliver it. A frame from a newer version is an error, so a
+/// peer's copy never replaces it.
 pub(in crate::log) fn examine_if_readable(
     dir: &LogDir,
     files: SegmentFiles,
 ) -> Result<Option<SegmentReport>, LogError> {
-    let is_newer = |error: &io::Error| {
-        error.get_ref().and_then(|it| it.downcast_ref()) == Some(&CorruptReason::Newer)
-    };
     if !files.has_store {
         return Ok(None);
     }
     match examine(dir, files, OtherWriter::None, &mut |_, _| {}) {
-        Err(LogError::Io { source, .. }) if is_newer(&source) => Ok(None),
         Err(error) if error.is_disk_fault() => Ok(None),
         examined => examined.map(Some),
     }
