@@ -132,8 +132,9 @@ impl BucketStore for MemoryBucket {
             };
             if holds || ignores_condition {
                 objects.n_written += 1;
-                let version = objects.n_written.to_string();
-                objects.by_name.insert(name, Object { bytes, version });
+                objects
+                    .by_name
+                    .insert(name, Object { bytes, version: objects.n_written.to_string() });
             }
             holds || ignores_condition
         })
@@ -141,8 +142,11 @@ impl BucketStore for MemoryBucket {
 
     fn list(&self) -> Response<'_, Vec<(String, u64)>> {
         self.request(("LIST", ""), |objects, _| {
-            let all = objects.by_name.iter();
-            all.map(|(name, object)| (name.clone(), object.bytes.len() as u64)).collect()
+            objects
+                .by_name
+                .iter()
+                .map(|(name, object)| (name.clone(), object.bytes.len() as u64))
+                .collect()
         })
     }
 

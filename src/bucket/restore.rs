@@ -223,9 +223,13 @@ impl Restore {
         }
 
         let evicts = self.logs.iter().any(|log| log.eviction.has_records());
-        let url = self.bucket.url.clone();
-        let state = BucketState { url, former: None, confirmed, attempts: Vec::new(), evicts };
-        let state = takes_over.then_some(state);
+        let state = confirmed.map(|_| BucketState {
+            url: self.bucket.url.clone(),
+            former: None,
+            confirmed,
+            attempts: Vec::new(),
+            evicts,
+        });
         // The directory is still marked as incomplete, so its time may come before its catalog.
         target.put_as_of(&self.as_of())?;
         target.finish_restore(&self.logs, &KeptIds::of(&catalog).renewed(now_us()), state)?;

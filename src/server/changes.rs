@@ -38,10 +38,10 @@ type Changed<T> = Result<T, ChangeError>;
 /// An update of a cursor, with the name of its log and the id that this log has to have.
 type LogCursorUpdate = (LogName, Option<LogId>, CursorUpdate);
 
-/// Makes changes for one caller.
+/// Makes changes for one caller. Handlers check a group's permission before they parse the rest of a request, so that
+/// a denial comes first.
 pub(super) struct Changes<'a> {
     pub(super) logs: &'a LogRegistry,
-    /// Handlers check a group's permission before they parse the rest of a request, so that a denial comes first.
     pub(super) caller: Caller,
     pub(super) actor: Actor,
 }

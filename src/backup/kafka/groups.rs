@@ -90,8 +90,10 @@ pub(super) fn unstorable(
         cursor.is_none_or(|cursor| cursor.note != committed.metadata)
             && LogName::new(&committed.partition.topic).is_ok_and(|topic| selects(&topic))
     };
-    let all = groups.groups.iter();
-    let lacking = all.filter(|group| group.offsets.iter().any(|it| is_lacking(&group.name, it)));
+    let lacking = groups
+        .groups
+        .iter()
+        .filter(|group| group.offsets.iter().any(|it| is_lacking(&group.name, it)));
     let groups = named("group", &Vec::from_iter(lacking.map(|group| &group.name)))?;
     Some(KafkaCopyError::UnstorableGroups { groups }.into())
 }

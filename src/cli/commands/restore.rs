@@ -121,9 +121,12 @@ pub(crate) fn run(
         Ok(target)
     };
 
-    if let Err(error) = backup::restore(from, open, args.compress, args.accept_loss, context, out) {
-        return Err(explain(error.downcast::<Failure>()?, from, &context.root).into());
-    }
+    backup::restore(from, open, args.compress, args.accept_loss, context, out).map_err(
+        |error| match error.downcast() {
+            Ok(failure) => explain(failure, from, &context.root).into(),
+            Err(error) => error,
+        },
+    )?;
 
     copy_time::note(context);
     note_restored_retention(context);

@@ -272,7 +272,8 @@ impl WaitReporter {
         self.got = None;
         self.progress.wait(reason.to_owned());
         let recent = self.last.as_ref().filter(|(_, at)| at.elapsed() < NOTICE_INTERVAL);
-        if recent.is_none_or(|(last, _)| last != reason) {
+        let is_known = recent.is_some_and(|(last, _)| last == reason);
+        if !is_known {
             tracing::warn!("waiting for the cluster: {reason}");
             self.last = Some((reason.to_owned(), Instant::now()));
         }

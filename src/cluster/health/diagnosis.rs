@@ -207,8 +207,8 @@ impl<'a> Diagnosis<'a> {
             None => Leader::Missing(self.state.leaderless_for()),
         };
         let half_done = self.member.consensus.joint_config_index().map(|_| HALF_DONE.to_owned());
-        let available = availability(self.voters, leader);
-        let all = [available, half_done, self.different_retention(), self.different_compression()];
+        let outage = availability(self.voters, leader);
+        let all = [outage, half_done, self.different_retention(), self.different_compression()];
         all.into_iter().flatten().collect()
     }
 

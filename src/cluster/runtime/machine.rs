@@ -1,4 +1,5 @@
-//! A node's access to its machine: files, the clock, random IDs, threads and sockets. A simulation can replace them.
+//! A node's access to its machine: files, the clock, random IDs, blocking threads and sockets. A simulation can replace
+//! the files, the threads and the sockets.
 
 use std::io;
 use std::iter::{from_fn, once};

@@ -189,19 +189,18 @@ fn read_head_numbers(
     }
 }
 
-/// How a block stores its records. Its discriminant is the kind in the block's frame.
+/// How a block stores its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u64)]
 pub(in crate::log) enum BlockKind {
-    Raw = KIND_RAW,
+    Raw,
     /// The frames are compressed as they are.
-    Zstd = KIND_ZSTD,
+    Zstd,
     /// The values are compressed apart from the other fields. Version 0.1.9 can't read that.
-    Columns = KIND_COLUMNS,
+    Columns,
     /// A repair has discarded the records.
-    Lost = KIND_LOST,
+    Lost,
     /// The data is the frame of a stored batch.
-    Batch = KIND_BATCH,
+    Batch,
 }
 
 impl BlockKind {
@@ -227,8 +226,15 @@ pub(in crate::log) struct BlockHeader {
 
 impl BlockHeader {
     pub(in crate::log) fn encode(&self, data: &[u8]) -> Vec<u8> {
+        let kind = match self.kind {
+            BlockKind::Raw => KIND_RAW,
+            BlockKind::Zstd => KIND_ZSTD,
+            BlockKind::Columns => KIND_COLUMNS,
+            BlockKind::Lost => KIND_LOST,
+            BlockKind::Batch => KIND_BATCH,
+        };
         let mut message = MessageWriter::default();
-        message.number(1, self.kind as u64);
+        message.number(1, kind);
         message.fixed_64(2, self.position);
         message.number(3, self.offsets.start.0);
         message.number(4, self.offsets.end.0);

@@ -83,8 +83,9 @@ impl FetchMetrics {
 #[derive(Debug)]
 pub struct RequestMetrics {
     connections: Family<ProtocolLabels, Gauge>,
-    /// The connections that had to wait, and those that were rejected.
+    /// The connections that had to wait.
     delayed: Family<ProtocolLabels, Counter>,
+    /// The connections that were rejected.
     rejected: Family<ProtocolLabels, Counter>,
     requests: Family<RequestLabels, Counter>,
     durations: Family<MethodLabels, Histogram>,

@@ -118,8 +118,8 @@ pub(super) fn remove(
         rules.into_iter().partition(|rule| stored.contains(rule));
     if found.is_empty() {
         let missing = Vec::from_iter(missing.iter().map(|it| format!("`{it}`")));
-        let rules = named("rule", &missing).unwrap_or_default();
-        let message = format!("nothing was removed: the server doesn't have the {rules}");
+        let list = named("rule", &missing).unwrap_or_default();
+        let message = format!("nothing was removed: the server doesn't have the {list}");
         let hint = "`acl list` shows the stored rules; the operation, --prefixed, --host and --deny have to fit, too";
         return Err(Failure::new(StableCode::NoSuchRule, message).hint(hint).into());
     }

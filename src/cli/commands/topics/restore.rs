@@ -312,8 +312,8 @@ fn cancel(
     let topics = Vec::from_iter(args.topics.iter().map(|topic| (topic.clone(), None)));
     server.call(server.client.cancel_restore(&topics))?;
     let names = Vec::from_iter(args.topics.iter().map(LogName::as_str));
-    let topics = named("topic", &names).unwrap_or_default();
-    let sentence = format!("cancelled any unfinished restore of {topics}");
+    let list = named("topic", &names).unwrap_or_default();
+    let sentence = format!("cancelled any unfinished restore of {list}");
     let document = json!({"topics": names, "cancelled": true});
     let place = Place::Server(server.client.address().to_owned());
     Ok(place.print_result(out, context.output, &sentence, &document)?)

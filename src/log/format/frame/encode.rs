@@ -109,9 +109,7 @@ pub(in crate::log) fn encode_with_rest(
 fn put_start(out: &mut [u8], value: &[u8], record_type: u32, stamp: &Stamp) -> usize {
     let end = put_value(out, value);
     let mut fields = FieldWriter::new(&mut out[end..][..NUMBERS_BYTES]);
-    fields.number(TAG_OFFSET, stamp.offset.0);
-    fields.number_of_cluster(TAG_TERM, stamp.term);
-    fields.number(TAG_TYPE, u64::from(record_type));
+    put_numbers(&mut fields, record_type, stamp.offset, stamp.term);
     if let Some(timestamp_us) = stamp.timestamp_us {
         fields.fixed_64(TAG_TIMESTAMP, timestamp_us);
     }
@@ -186,6 +184,14 @@ fn put_producer(out: &mut [u8], producer: &ProducerStamp) -> usize {
     fields.bytes(TAG_PRODUCER, &producer.to_field());
     fields.number(TAG_SEQUENCE, producer.sequence.into());
     fields.len()
+}
+
+/// Writes the numbers that the Go original has as well.
+#[inline(always)]
+fn put_numbers(fields: &mut FieldWriter<'_>, record_type: u32, offset: Offset, term: u64) {
+    fields.number(TAG_OFFSET, offset.0);
+    fields.number_of_cluster(TAG_TERM, term);
+    fields.number(TAG_TYPE, u64::from(record_type));
 }
 
 /// Writes the length prefix of a frame of `n_bytes`.

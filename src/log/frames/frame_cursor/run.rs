@@ -113,6 +113,7 @@ impl FrameCursor {
 
     /// Reads `n_bytes` of frames with one call, moves to the first, and returns their offsets. Returns `None` if a
     /// checksum fails, or if the first or the last frame is a stored batch. `takes_batches` allows uncompressed ones.
+    /// Reading compressed ones ahead gains little, since their decompression takes most of the time.
     pub(in crate::log) fn read_piece(
         &mut self,
         start: Position,
