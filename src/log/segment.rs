@@ -56,7 +56,7 @@ use crate::log::format::pack::PackHead;
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::frames::frame_error::FrameError;
-use crate::log::index::{ENTRY_BYTES, SparseIndex};
+use crate::log::index::{ENTRY_BYTES, Index, SparseIndex};
 use crate::log::system::dir::LogDir;
 use crate::log::system::fs::read_full;
 use crate::log::system::threading::AtomicU64;
@@ -196,7 +196,7 @@ impl Segment {
         if let Some(pack) = &files.pack {
             return self.with_packed_record(pack, offset, then);
         }
-        let mut cursor = self.cursor_at(&files, offset)?;
+        let mut cursor = self.cursor_by(&files, offset, Index::exact)?;
         let position = Position(cursor.position());
         match cursor.next(self.extent().end) {
             Ok(record) => Ok(then(&record)),
@@ -217,7 +217,7 @@ impl Segment {
     }
 
     /// Reads a record with a single call, where its index entry says it is. `None` if the record
-    /// isn't there, has no checksum, or is too long for this: [`Segment::cursor_at`] finds it.
+    /// isn't there, has no checksum, or is too long for this: [`Segment::cursor_by`] finds it.
     fn read_indexed_in<T>(
         &self,
         files: &OpenFiles,
@@ -226,8 +226,8 @@ impl Segment {
     ) -> Result<Option<T>, LogError> {
         let Some(Range { start, end }) = self.frame_range(files, offset) else { return Ok(None) };
         let n_bytes = end - start;
-        // For the last record of a stored batch, the index gives the range of the whole batch. A cursor reads only one
-        // section of it.
+        // For the last record of a stored batch, the index gives the range of the whole batch. A cursor verifies only
+        // one section of it.
         let ends_batch = n_bytes > SECTION_BYTES as u64
             && offset > self.base
             && files.index.exact(offset.since(self.base) - 1) == Some(Position(start));

@@ -9,10 +9,12 @@ use super::selection::{Selector, Sieve};
 use crate::log::format::record::RecordRef;
 use crate::log::format::stored_batch::outline::{MAX_HEAD_BYTES, Outline};
 use crate::log::format::stored_batch::record_check::RecordCheck;
-use crate::log::format::stored_batch::sections::SECTION_BYTES;
 use crate::log::format::stored_batch::uncompressed_records::UncompressedRecords;
 use crate::log::format::stored_batch::{MISMATCH, PLAIN_BYTES, RecordBoundary, StoredBatch};
 use crate::log::types::Offset;
+
+/// If the records end here or earlier, as in Java's default batches, reading all of them costs less than one more call.
+const SHORT_FRAME_BYTES: u64 = 16 << 10;
 
 /// An uncompressed batch whose outline is intact, and a reader's place in it.
 #[derive(Debug)]
@@ -49,8 +51,9 @@ impl UncompressedBatch {
             return Ok(None);
         };
         // One call reads all of a short frame. It may turn out to be a record, whose check includes the next byte.
-        if tail.start <= SECTION_BYTES as u64 {
-            reader.view(position, (tail.end + 1).min(available) as usize, end)?;
+        // If that call fails, the outline and the other sections may still be readable.
+        if tail.start <= SHORT_FRAME_BYTES {
+            let _ = reader.view(position, (tail.end + 1).min(available) as usize, end);
         }
         let bytes = reader.read_apart(position + tail.start, (tail.end - tail.start) as usize)?;
         Ok(Outline::decode(&head, &bytes).map(|outline| UncompressedBatch {

@@ -20,6 +20,9 @@ use crate::log::types::{LogError, Offset, Position};
 /// If a store has no more than this after a record, all of it is read at once. One more call would cost as much.
 const SHORT_REST_BYTES: u64 = 16 << 10;
 
+/// A way to look up a record's position in the index.
+type EntryLookup = fn(&Index, u64) -> Option<Position>;
+
 /// The result of a search for a record.
 struct Located {
     cursor: FrameCursor,
@@ -34,7 +37,17 @@ impl Segment {
         files: &OpenFiles,
         offset: Offset,
     ) -> Result<FrameCursor, LogError> {
-        let mut cursor = self.locate(files, offset)?.cursor;
+        self.cursor_by(files, offset, Index::exact_by_reading)
+    }
+
+    /// Like [`Segment::cursor_at`]. A single read passes [`Index::exact`], which saves it a system call.
+    pub(super) fn cursor_by(
+        &self,
+        files: &OpenFiles,
+        offset: Offset,
+        lookup: EntryLookup,
+    ) -> Result<FrameCursor, LogError> {
+        let mut cursor = self.locate(files, offset, lookup)?.cursor;
         cursor.cached_as = Some(Arc::clone(&self.dir));
         Ok(cursor)
     }
@@ -45,7 +58,7 @@ impl Segment {
         files: &OpenFiles,
         offset: Offset,
     ) -> Result<u64, LogError> {
-        Ok(self.locate(files, offset)?.end_of_earlier)
+        Ok(self.locate(files, offset, Index::exact_by_reading)?.end_of_earlier)
     }
 
     /// Whether the index file has an entry for each record, as far as opening the log could tell.
@@ -60,9 +73,14 @@ impl Segment {
         self.pack.is_none() && n_left.saturating_mul(end / n_records.max(1)) <= SHORT_REST_BYTES
     }
 
-    fn locate(&self, files: &OpenFiles, offset: Offset) -> Result<Located, LogError> {
+    fn locate(
+        &self,
+        files: &OpenFiles,
+        offset: Offset,
+        lookup: EntryLookup,
+    ) -> Result<Located, LogError> {
         let extent = self.extent();
-        let mut cursor = self.cursor_before(files, offset, extent)?;
+        let mut cursor = self.cursor_before(files, offset, extent, lookup)?;
         while cursor.expected() < offset {
             let advanced = if_intact(cursor.advance_towards(offset, extent.end));
             if advanced.map_err(|error| self.io(error))?.is_none() {
@@ -86,12 +104,14 @@ impl Segment {
         files: &OpenFiles,
         offset: Offset,
         extent: SegmentExtent,
+        lookup: EntryLookup,
     ) -> Result<FrameCursor, LogError> {
         let relative = offset.since(self.base);
         let mut reader = FrameReader::new(Arc::clone(&files.store), 0);
         let mut n_back = 0;
         while n_back <= relative {
-            for at in self.known_positions(&files.index, relative - n_back).into_iter().flatten() {
+            let in_file = lookup(&files.index, relative - n_back);
+            for at in self.known_positions(relative - n_back, in_file).into_iter().flatten() {
                 let rest_bytes = extent.end.saturating_sub(at.position.0);
                 if rest_bytes <= SHORT_REST_BYTES {
                     reader.set_block_bytes(rest_bytes as usize);
@@ -126,8 +146,11 @@ impl Segment {
 
     /// The position of record `relative` from the index file, and the position of the nearest record at or before it
     /// from the in-memory index. Either may be missing or wrong.
-    fn known_positions(&self, index: &Index, relative: u64) -> [Option<RecordPosition>; 2] {
-        let in_file = index.exact_by_reading(relative);
+    fn known_positions(
+        &self,
+        relative: u64,
+        in_file: Option<Position>,
+    ) -> [Option<RecordPosition>; 2] {
         let in_file =
             in_file.map(|position| RecordPosition { offset: self.base.plus(relative), position });
         let in_memory = match &self.lookup {

@@ -1,5 +1,5 @@
 //! Divides the records of an uncompressed batch into *sections*, each of which can be verified and parsed without the
-//! others. A single read thus takes about 8 KiB of the batch instead of a megabyte.
+//! others. A single read thus verifies about 8 KiB of the batch instead of a megabyte.
 //!
 //! The table has an entry for the end of each section. The checksum in an entry covers all records up to there, so the
 //! last one also yields the checksum of the frame, without another pass over the records.
