@@ -18,7 +18,7 @@ use super::settings::{LogSettings, SettingKey, SettingsChange};
 use super::state::Catalog;
 use crate::log::format::batch_codec::BatchCodec;
 use crate::log::format::item::{self, FileKind};
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter, sorted};
 use crate::log::transactions::{read_numbers, write_numbers};
 use crate::log::types::{LogError, LogId, Offset};
 
@@ -183,11 +183,6 @@ fn read_staged(
     }
     logs.into_iter().for_each(|log| catalog.put_staged(log));
     Some(catalog).filter(has_distinct_ids).ok_or(MALFORMED)
-}
-
-/// Rejects the entries of a repeated field unless their keys ascend.
-fn sorted<K: Ord, T>(entries: Vec<(K, T)>) -> Result<Vec<(K, T)>, DecodeError> {
-    entries.is_sorted_by(|one, next| one.0 < next.0).then_some(entries).ok_or(MALFORMED)
 }
 
 pub(super) fn write_groups(message: &mut MessageWriter, field: u8, catalog: &Catalog) {

@@ -225,3 +225,8 @@ pub(in crate::log) fn write_id(message: &mut MessageWriter, id: EntryId) {
 pub(in crate::log) fn read_id(message: &mut MessageReader<'_>) -> Result<EntryId, DecodeError> {
     Ok(EntryId { index: message.number(1)?, term: message.number(2)? })
 }
+
+/// Rejects the entries of a repeated field unless their keys ascend.
+pub(in crate::log) fn sorted<K: Ord, T>(entries: Vec<(K, T)>) -> Result<Vec<(K, T)>, DecodeError> {
+    entries.is_sorted_by(|one, next| one.0 < next.0).then_some(entries).ok_or(MALFORMED)
+}

@@ -4,12 +4,11 @@
 use std::iter;
 use std::sync::Arc;
 
-use super::sorted;
 use crate::log::catalog::cursor::Cursor;
 use crate::log::catalog::transaction::{
     OpenTransaction, PendingCursor, ProducerEpoch, TransactionChange, TransactionState,
 };
-use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter};
+use crate::log::format::message::{DecodeError, MALFORMED, MessageReader, MessageWriter, sorted};
 use crate::log::transactions::{NumberEdit, TransactionOutcome};
 use crate::log::types::{LogId, Offset};
 
