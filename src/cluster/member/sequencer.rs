@@ -397,7 +397,10 @@ impl Rounds {
         // A caller that timed out may have retried its request.
         proposals.retain(|proposal| !proposal.outcome.is_closed());
         self.renew_decider();
-        let Some(decider) = self.decider.as_mut().filter(|_| !proposals.is_empty()) else {
+        if proposals.is_empty() {
+            return;
+        }
+        let Some(decider) = self.decider.as_mut() else {
             return deliver(proposals, Err(ProposeError::NotLeader));
         };
 

@@ -276,7 +276,7 @@ impl Vote {
 }
 
 /// The file `fresh-start`: the intent to force a new cluster, with this node as its only member, under a new identity.
-/// It exists while the other files are being updated, and the next open finishes the update.
+/// This file exists while the other Raft files are being updated. After a crash, the next open finishes that update.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::log) struct FreshStart {
     pub(in crate::log) node: u64,
